@@ -36,6 +36,7 @@ struct mqtt_settings {
      * or if `domain` names another one than its own. */
     unsigned (*cluster_size)(const void *cluster_ctx, slice domain);
     const void *cluster_ctx;
+    bool limits_queues; /* max_queued_messages or max_queued_bytes is set */
     bool consumers_in_memory;
     int64_t consumer_inactive; /* inactive threshold of consumers in ns; 0: none */
     bool uses_consumers;       /* sessions have the Go server's form even where queues are possible */

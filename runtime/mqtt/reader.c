@@ -120,8 +120,10 @@ static uint64_t rules_hash(const struct mqtt_session *s)
 
 void mqtt_reader_authorize(struct mqtt_session *s)
 {
-    if (s->reading.rules != rules_hash(s))
-        mqtt_reader_stop(s);
+    if (s->reading.rules == rules_hash(s))
+        return;
+    s->changes += s->active && s->reader != NULL;
+    mqtt_reader_stop(s);
 }
 
 static slice subject_of(const struct mqtt_filter *f, size_t part)
@@ -139,16 +141,35 @@ static bool is_restricted(const struct mqtt_session *s, const struct mqtt_filter
            (codec_subject_has_wildcard(subject) && !read_rules_cover(rules, subject));
 }
 
-static bool has_restricted(const struct mqtt_session *s)
+bool mqtt_reader_note_access(struct mqtt_session *s)
 {
+    bool is_connected = s->client != NULL && !s->closed;
+    unsigned all = 0;
     MQTT_EACH_FILTER(s, f)
     {
-        for (size_t part = 0; part < mqtt_filter_parts(f); part++) {
-            if (is_restricted(s, f, part))
-                return true;
-        }
+        if (is_connected)
+            f->access = (s->queued && s->active ? f->paused
+                                                : !client_may_subscribe_part(s->client, f->subject, f->group))
+                            ? MQTT_ACCESS_FORBIDDEN
+                            : 0;
+        for (size_t part = 0; is_connected && part < mqtt_filter_parts(f); part++)
+            f->access |= (uint8_t)(is_restricted(s, f, part) ? MQTT_ACCESS_RESTRICTED << part : 0);
+        all |= f->access;
     }
-    return false;
+    if (is_connected) { /* After an allocation failure the queue holds all that matches. */
+        free(s->rules);
+        s->rules = all > MQTT_ACCESS_FORBIDDEN
+                       ? strndup((const char *)slice_ptr(rules_of(s)), rules_of(s).len)
+                       : NULL;
+    }
+    return all != 0;
+}
+
+bool mqtt_reader_lacks_rules(const struct mqtt_session *s, slice subject)
+{
+    slice rules = read_rules_of(s->client->principal.perms);
+    return rules.len > QUEUE_RULES_MAX && codec_subject_has_wildcard(subject) &&
+           !read_rules_cover(rules, subject);
 }
 
 /* ---- opening ---- */
@@ -299,12 +320,12 @@ static uint64_t floor_below(const struct mqtt_session *s, const struct mqtt_entr
 /* While the session still has the consumers that its queue replaces, the queue starts where they stood. A
  * queue that was lost resumes before the packets in flight, except for first filters that a SUBSCRIBE is
  * adding. */
-void mqtt_reader_write_spec(const struct mqtt_session *s, struct queue_spec spec, struct byte_buf *body)
+void mqtt_reader_write_spec(struct mqtt_session *s, struct queue_spec spec, struct byte_buf *body)
 {
     spec.name = slice_str(s->hash);
     spec.label = slice_str(s->id);
     spec.session = (uint64_t)s->lifecycle.created;
-    spec.rules = has_restricted(s) ? rules_of(s) : SLICE_EMPTY;
+    spec.rules = mqtt_reader_note_access(s) && s->rules != NULL ? slice_str(s->rules) : SLICE_EMPTY;
     uint64_t floor = floor_below(s, &s->queue.publishes, floor_below(s, &s->queue.parked, UINT64_MAX));
     queue_spec_write(body, &spec);
     MQTT_EACH_FILTER(s, f)
@@ -315,8 +336,8 @@ void mqtt_reader_write_spec(const struct mqtt_session *s, struct queue_spec spec
             const struct queue_filter_spec filter = {
                 .subject = subject_of(f, part),
                 .parent = part == 1,
-                .paused = f->paused && !s->closed,
-                .restricted = spec.rules.len > 0 && is_restricted(s, f, part),
+                .paused = f->access & MQTT_ACCESS_FORBIDDEN,
+                .restricted = spec.rules.len > 0 && (f->access & MQTT_ACCESS_RESTRICTED << part),
                 .inherits = mqtt_filter_inherits(s, f),
                 .has_position = s->strays != NULL,
                 .resumes = s->batch == NULL || position > 0,

@@ -11,10 +11,12 @@
  * | delivery.flight | for each packet id in use: id, FLIGHT_ flags, sequence, 1 + index of the filter |
  * | delivery.topics | the subjects of the retained messages among those, in their order |
  * | delivery.retained | for each filter with retained messages left to send: where they go on |
- * | delivery.inherited | for each filter with the backlog of removed ones: their subjects, and its own start
- * | | queue | the name of the session's queue; "cons" and "pubrel" are then leftovers (convert.c) | |
- * queue_left | the name of a queue that is a leftover | | will | the will, until it is published or withdrawn
- * (will.c); release 0.3.0 ignores it without `due` | */
+ * | delivery.inherited | for filters with the backlog of removed ones: their subjects, and its own start |
+ * | delivery.access, delivery.rules | MQTT_ACCESS_ flags for each filter, and the user's read rules |
+ * | queue | the name of the session's queue; "cons" and "pubrel" are then leftovers (convert.c) |
+ * | queue_left | the name of a queue that is a leftover |
+ * | will | until it is published or withdrawn (will.c); release 0.3.0 ignores it without `due` | */
+#include "account/read_rules.h"
 #include "mqtt/queue_private.h"
 
 #include <midge/json.h>
@@ -203,6 +205,24 @@ static void write_inherited(struct mqtt_session *s, struct codec_json_writer *w)
         codec_json_array_end(w);
 }
 
+/* The rules must leave the room of the filters and the will in a message between servers. */
+static void write_access(struct mqtt_session *s, struct codec_json_writer *w)
+{
+    const struct mqtt_host *h = s->account->host;
+    if (!mqtt_reader_note_access(s))
+        return;
+    codec_json_key(w, SLICE_LIT("access"));
+    codec_json_array(w);
+    MQTT_EACH_FILTER(s, f)
+    {
+        codec_json_int(w, f->access);
+    }
+    codec_json_array_end(w);
+    if (s->rules != NULL &&
+        (h->alone || (int64_t)strlen(s->rules) <= client_settings(h->clients)->max_payload / 16))
+        codec_json_put_string(w, "rules", slice_str(s->rules));
+}
+
 static void write_delivery(struct mqtt_session *s, struct codec_json_writer *w)
 {
     codec_json_key(w, SLICE_LIT("delivery"));
@@ -227,6 +247,7 @@ static void write_delivery(struct mqtt_session *s, struct codec_json_writer *w)
     codec_json_array_end(w);
     write_retained(s, w);
     write_inherited(s, w);
+    write_access(s, w);
     codec_json_object_end(w);
 }
 
@@ -290,7 +311,8 @@ struct record {
     struct mqtt_lifecycle lifecycle;
     struct delivery_state {
         uint16_t last_id;
-        struct codec_json_ints cursors, flight;
+        struct codec_json_ints cursors, flight, access;
+        slice rules;
         struct codec_json_strings topics;
         struct codec_json_array retained, inherited; /* of struct rest */
     } delivery;
@@ -318,6 +340,8 @@ static const struct codec_json_field delivery_fields[] = {
     ROW(struct delivery_state, last_id, "last_id", UINT),
     ROW(struct delivery_state, cursors, "cursors", INTS),
     ROW(struct delivery_state, flight, "flight", INTS),
+    ROW(struct delivery_state, access, "access", INTS),
+    ROW(struct delivery_state, rules, "rules", STRING),
     ROW(struct delivery_state, topics, "topics", STRINGS),
     CODEC_JSON_FIELD_OBJECTS(struct delivery_state, inherited, "inherited", 0, &rest_table),
     CODEC_JSON_FIELD_OBJECTS(struct delivery_state, retained, "retained", 0, &rest_table),
@@ -530,6 +554,17 @@ static bool read_rests(const struct record *r, const struct codec_json_array *li
     return true;
 }
 
+static bool read_access(const struct record *r)
+{
+    const struct delivery_state *d = &r->delivery;
+    for (size_t i = 0; i < d->access.count && i < r->filter_count; i++)
+        r->filters[i]->access = d->access.items[i] & MQTT_ACCESS_ALL;
+    if (d->rules.len == 0 || d->rules.len > QUEUE_RULES_MAX || !read_rules_are_valid(d->rules))
+        return true;
+    r->session->rules = strndup((const char *)d->rules.ptr, d->rules.len);
+    return r->session->rules != NULL;
+}
+
 static bool read_delivery(struct record *r)
 {
     const struct delivery_state *d = &r->delivery;
@@ -547,7 +582,7 @@ static bool read_delivery(struct record *r)
         if (!read_entry(r, i, &topics))
             return false;
     }
-    return read_rests(r, &d->retained, true) && read_rests(r, &d->inherited, false);
+    return read_access(r) && read_rests(r, &d->retained, true) && read_rests(r, &d->inherited, false);
 }
 
 static bool read_will(const struct record *r)

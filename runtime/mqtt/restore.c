@@ -105,7 +105,7 @@ static void on_opened(void *ctx, const struct mqtt_reply *reply)
         end_check(c, false);
 }
 
-static bool start_check(struct pass *p, const struct mqtt_session *s)
+static bool start_check(struct pass *p, struct mqtt_session *s)
 {
     struct byte_buf body = {0};
     struct check *c = malloc(sizeof *c);

@@ -49,6 +49,8 @@ void mqtt_session_unload(struct mqtt_session *s)
     s->lifecycle = (struct mqtt_lifecycle){.clean = false};
     mqtt_will_free(s->will);
     s->will = NULL;
+    free(s->rules);
+    s->rules = NULL;
     s->seq = 0;
     s->present = s->adopted = s->uncertain = s->abandoned = false;
 }

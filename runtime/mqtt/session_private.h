@@ -138,8 +138,9 @@ struct mqtt_filter {
      * Up to `own_from` it delivers only what one of them matches. NULL: it has not. */
     char *inherited;
     uint64_t own_from;
-    bool refused; /* the login could not subscribe to it, as at max_subscriptions */
-    bool paused;  /* the present user may not subscribe to it */
+    uint8_t access; /* MQTT_ACCESS_ flags, from the record or the last login */
+    bool refused;   /* the login could not subscribe to it, as at max_subscriptions */
+    bool paused;    /* the present user may not subscribe to it */
     /* A SUBSCRIBE has lowered it to QoS 0. It stays in the queue until the connection closes, so that no
      * message is lost or overtaken. */
     bool lowered;
@@ -261,10 +262,18 @@ void mqtt_reader_request(struct mqtt_feed *f);
 void mqtt_reader_stop(struct mqtt_session *s);
 /* Stops the reader if the user may read other subjects than when the queue was opened. */
 void mqtt_reader_authorize(struct mqtt_session *s);
+/* What the user may read of a filter. RESTRICTED is shifted by the part. */
+enum { MQTT_ACCESS_FORBIDDEN = 1, MQTT_ACCESS_RESTRICTED = 2, MQTT_ACCESS_ALL = 7 };
+/* Sets s->rules and the filters' `access` from the open connection, if there is one. The record keeps them
+ * for a queue that is created without the client. Returns whether any filter has a flag. */
+bool mqtt_reader_note_access(struct mqtt_session *s);
+/* Returns whether a queue could not tell the messages of this filter that the user may read from the others.
+ */
+bool mqtt_reader_lacks_rules(const struct mqtt_session *s, slice subject);
 /* Stops the reader and opens the queue again. */
 void mqtt_reader_reopen(struct mqtt_session *s);
 /* Writes the body of `open`: the spec with the session's identity and filters. */
-void mqtt_reader_write_spec(const struct mqtt_session *s, struct queue_spec spec, struct byte_buf *body);
+void mqtt_reader_write_spec(struct mqtt_session *s, struct queue_spec spec, struct byte_buf *body);
 void mqtt_reader_take(struct mqtt_session *s, const struct mqtt_delivery *d);
 /* Reports progress and room to the queue, if there is news. */
 void mqtt_reader_acknowledge(struct mqtt_session *s);
@@ -498,6 +507,7 @@ struct mqtt_session {
     size_t filter_bytes; /* an estimate of their size in the record */
     size_t feed_count;
     struct mqtt_feed *reader, *pubrel, *shared, *strays;
+    char *rules; /* those of the last user, if a filter is restricted; otherwise NULL */
     struct mqtt_reading reading;
     struct mqtt_matcher matcher;
     struct mqtt_order order;

@@ -359,6 +359,13 @@ static uint8_t add_filter(struct mqtt_session *s, struct item *item)
     if ((f == NULL || item->qos > f->qos) && !has_room(s, item, f == NULL))
         return MQTT_QUOTA;
     bool was_stored = f != NULL && mqtt_filter_is_stored(f);
+    if (!was_stored && item->qos > 0 && subject.len == item->key.len && mqtt_reader_lacks_rules(s, subject) &&
+        mqtt_settings_now(s->account->host).limits_queues) {
+        client_log(s->client, LOG_ERR,
+                   "Subscription refused: with subscribe lists above 64 KiB and limited queues, a filter of "
+                   "QoS 1 or 2 must lie within the lists");
+        return MQTT_QUOTA;
+    }
     bool lowered = was_stored && item->qos == 0 && s->queued && f->group.len == 0;
     /* A filter that goes up from QoS 0 gets messages directly until its consumer exists. */
     bool stored_now = lowered || (item->qos > 0 && (f == NULL || was_stored));

@@ -92,6 +92,7 @@ static struct mqtt_settings settings_of(const struct mqtt_server *s, const struc
         .consumer_inactive = m->consumer_inactive_ns,
         .uses_consumers = m->session_form.len > 0 ? slice_eq_str(m->session_form, "consumers")
                                                   : m->consumer_inactive_ns > 0,
+        .limits_queues = m->max_queued_messages > 0 || m->max_queued_bytes > 0,
         .session_expiry = m->session_expiry_ns,
         .server_reference = m->server_reference,
     };

@@ -1208,7 +1208,77 @@ static void a_pubrel_that_is_repeated_after_a_reconnect_succeeds(void)
     end();
 }
 
+/* ---- messages that the user may not read ---- */
+
+#define USER_DENIED \
+    "no_auth_user: a\nauthorization { users: [{user: a, permissions: {subscribe: {deny: [\"%s\"]}}}] }"
+
+static void publish_allowed_and_forbidden(struct sim_client *c)
+{
+    for (const char *byte = "12abcd"; *byte != '\0'; byte++)
+        publish(c, *byte < 'a' ? TO("t", 1) : TO("u", 1), *byte, 1);
+}
+
+static void a_forbidden_filter_has_a_limit_of_its_own(void)
+{
+    for (int stays = 0; stays < 2; stays++) {
+        add_server("max_queued_messages: 2", JETSTREAM USER_DENIED, "?");
+        char *denied = strchr(config, '?');
+        struct sim_client *c = log_in(0, 's', false);
+        NEED(exchange(c, SUBSCRIBE_T, SUBACK) && exchange(c, SLICE_LIT("\x82\6\0\1\0\1u\1"), SUBACK));
+        *denied = 'u';
+        NEED(sim_server_reload(servers[0], config) && receives(c, ""));
+        if (!stays)
+            crash();
+        publish_allowed_and_forbidden(log_in(0, 'p', false));
+        c = stays ? c : log_in(0, 's', true);
+        CU_ASSERT_TRUE(receives(c, "12") && api_says(MESSAGES, "", "\"messages\":3,"));
+        *denied = '?';
+        CU_ASSERT_TRUE(sim_server_reload(servers[0], config) && receives(c, "cd"));
+        end();
+    }
+}
+
+static void a_queue_that_is_made_without_its_client_keeps_to_the_permissions(void)
+{
+    for (int converts = 0; converts < 2; converts++) {
+        add_server(converts ? "max_queued_messages: 2\nsession_form: consumers\n" : "max_queued_messages: 2",
+                   JETSTREAM USER_DENIED, "u");
+        subscribe_and_leave(0, 's', SLICE_LIT("\x82\6\0\1\0\1+\1"));
+        if (converts)
+            *strstr(config, "session_form") = '#';
+        else
+            NEED(api_says("$JS.API.STREAM.DELETE.$MQTT_msgs", "", "\"success\":true"));
+        crash();
+        struct sim_client *c = log_in(0, 'p', false);
+        sim_server_run(servers[0], 5 * SECOND);
+        publish_allowed_and_forbidden(c);
+        CU_ASSERT_TRUE(receives(log_in(0, 's', true), "12"));
+        end();
+    }
+}
+
+static void a_wide_filter_is_refused_if_its_queue_cannot_have_the_rules(void)
+{
+    struct byte_buf text = {0};
+    char entry[256];
+    add_server("max_queued_messages: 2", JETSTREAM USER_DENIED, "?");
+    const char *denied = strchr(config, '?');
+    buf_bytes(&text, config, (size_t)(denied - config));
+    for (int i = 0; i < 400; i++)
+        buf_bytes(&text, entry, (size_t)snprintf(entry, sizeof entry, "%0200d\",\"", i));
+    buf_bytes(&text, denied, strlen(denied) + 1);
+    NEED(sim_server_reload(servers[0], (const char *)text.ptr));
+    CU_ASSERT_TRUE(exchange(log_in(0, 's', false), SLICE_LIT("\x82\x0a\0\1\0\1+\1\0\1t\1"),
+                            SLICE_LIT("\x90\4\0\1\x80\1")));
+    buf_free(&text);
+    end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_forbidden_filter_has_a_limit_of_its_own),
+    UNIT_TEST(a_queue_that_is_made_without_its_client_keeps_to_the_permissions),
+    UNIT_TEST(a_wide_filter_is_refused_if_its_queue_cannot_have_the_rules),
     UNIT_TEST(a_crash_changes_no_packet_id),
     UNIT_TEST(a_message_that_is_never_acknowledged_stops_no_later_one),
     UNIT_TEST(a_shared_message_waits_for_a_member_that_takes_its_size),

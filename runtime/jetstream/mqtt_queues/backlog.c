@@ -152,6 +152,7 @@ void queue_forget(struct queues *t, struct queue *q)
         t->term.orphans_through = stream_last_proposed(t->stream);
     free_ring(q);
     q->rest = q->rest_bytes = q->count_from = q->newest = q->excess = 0;
+    q->withheld.messages = q->withheld.bytes = q->withheld.newest = 0;
 }
 
 /* ---- reading the stream ---- */
@@ -218,7 +219,18 @@ static enum store_rc read_batch(struct queues *t, const struct queue *q, uint64_
     return rc == STORE_EOF ? STORE_OK : rc;
 }
 
+/* A count may pass a message for the second time. */
+static void withhold(struct queue *q, const struct store_msg *m)
+{
+    if (m->seq <= q->withheld.newest)
+        return;
+    q->withheld.newest = m->seq;
+    q->withheld.messages++;
+    q->withheld.bytes += item_of(m, true).size;
+}
+
 struct matches {
+    struct queues *queues;
     const struct store_msg *message;
     struct queue *first;
     const struct queue *holder; /* any queue that holds the message */
@@ -234,6 +246,10 @@ static bool add_match(void *matches, void *filter)
         return true;
     m->shared |= f->paused || (m->holder != NULL && m->holder != q);
     m->holder = q->group == NULL ? q : m->holder;
+    if (f->paused && q->count_from == 0) {
+        withhold(q, m->message);
+        queue_wake(m->queues, q);
+    }
     if (!f->paused && q->count_from == 0 && q->newest != m->message->seq) {
         q->newest = m->message->seq;
         q->next_match = m->first;
@@ -244,7 +260,7 @@ static bool add_match(void *matches, void *filter)
 
 static void index_message(struct queues *t, const struct store_msg *message, bool shared)
 {
-    struct matches m = {.message = message, .shared = shared};
+    struct matches m = {.queues = t, .message = message, .shared = shared};
     bool failed = false;
     filter_index_each(t->term.filters, message->subject, add_match, &m, &failed);
     if (failed)
@@ -283,7 +299,7 @@ void queue_recount(struct queues *t, struct queue *q)
 {
     uint64_t lowest = t->term.indexed;
     for (size_t i = 0; i < q->filter_count; i++) {
-        if (!q->filters[i].paused && q->filters[i].position < lowest)
+        if (q->filters[i].position < lowest)
             lowest = q->filters[i].position;
     }
     q->count_from = lowest < t->term.indexed ? lowest + 1 : 0;
@@ -318,6 +334,8 @@ enum store_rc queue_count(struct queues *t, struct queue *q)
         for (size_t i = 0; i < b.count; i++) {
             if (queue_delivers(t, q, b.messages[i].seq, b.messages[i].subject))
                 count_message(t, q, &b.messages[i]);
+            if (queue_withholds(t, q, b.messages[i].seq, b.messages[i].subject))
+                withhold(q, &b.messages[i]);
         }
         q->count_from = b.next > t->term.indexed ? 0 : b.next;
     }
@@ -343,6 +361,45 @@ enum store_rc queue_refill(struct queues *t, struct queue *q)
         q->rest_from = b.next;
         if (b.next > q->newest)
             q->rest = q->rest_bytes = 0;
+    }
+    return rc;
+}
+
+/* Moves the paused filters to this position at least, and returns the lowest of their positions. */
+static uint64_t advance_paused(struct queue *q, uint64_t position)
+{
+    uint64_t lowest = q->withheld.newest;
+    for (struct queue_filter *f = q->filters; f < q->filters + q->filter_count; f++) {
+        if (f->paused && f->position < position)
+            f->position = position;
+        if (f->paused && f->position < lowest)
+            lowest = f->position;
+    }
+    return lowest;
+}
+
+enum store_rc queue_drop_withheld(struct queues *t, struct queue *q,
+                                  bool (*must_drop)(const struct queues *, const struct queue *))
+{
+    struct batch b;
+    enum store_rc rc = STORE_OK;
+    while (rc == STORE_OK && must_drop(t, q)) {
+        size_t i = 0;
+        rc = read_batch(t, q, advance_paused(q, 0) + 1, q->withheld.newest, &b);
+        for (; i < b.count && must_drop(t, q); i++) {
+            const struct queue_item item = item_of(&b.messages[i], true);
+            if (!queue_withholds(t, q, item.seq, b.messages[i].subject))
+                continue;
+            q->withheld.messages--;
+            q->withheld.bytes -= item.size < q->withheld.bytes ? item.size : q->withheld.bytes;
+            q->excess -= item.size < q->excess ? item.size : q->excess;
+            q->drop_reason = "its user may not read them, and a limit is reached";
+            queue_note_drop(t, q);
+            release(t, &item);
+        }
+        if (advance_paused(q, (i < b.count ? b.messages[i].seq : b.next) - 1) == q->withheld.newest ||
+            q->withheld.messages == 0)
+            q->withheld.messages = q->withheld.bytes = 0;
     }
     return rc;
 }

@@ -93,12 +93,25 @@ bool queue_item_has_expired(const struct queues *t, const struct queue *q, const
     return item->seq > q->newest_sent && has_passed(t, item->expires);
 }
 
+static bool withholds_too_much(const struct queues *t, const struct queue *q)
+{
+    const struct queue_limits *l = &t->term.limits;
+    return q->withheld.messages > 0 &&
+           (q->excess > 0 || (l->messages > 0 && q->withheld.messages > l->messages) ||
+            (l->bytes > 0 && q->withheld.bytes > l->bytes));
+}
+
 enum store_rc queue_trim(struct queues *t, struct queue *q)
 {
     if (q->group != NULL && !is_offline(t, q))
         return STORE_OK;
+    enum store_rc rc = queue_drop_withheld(t, q, withholds_too_much);
+    if (rc != STORE_OK)
+        return rc;
+    if (!is_offline(t, q))
+        q->excess = 0;
     for (; t->budget > 0; t->budget--) {
-        enum store_rc rc = q->listed == 0 ? queue_refill(t, q) : STORE_OK;
+        rc = q->listed == 0 ? queue_refill(t, q) : STORE_OK;
         if (queue_messages(q) == 0)
             q->excess = 0;
         if (rc != STORE_OK || q->listed == 0)
@@ -152,7 +165,8 @@ bool queues_admit(const struct queues *t)
 /* Returns the bytes by which the queue exceeds `level`, if it is one that gives way. */
 static uint64_t above(const struct queues *t, const struct queue *q, uint64_t level)
 {
-    return is_offline(t, q) && queue_bytes(q) > level ? queue_bytes(q) - level : 0;
+    uint64_t bytes = q->withheld.bytes + (is_offline(t, q) ? queue_bytes(q) : 0);
+    return bytes > level ? bytes - level : 0;
 }
 
 static uint64_t all_above(const struct queues *t, uint64_t level)

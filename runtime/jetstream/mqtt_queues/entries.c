@@ -26,6 +26,7 @@ static void encode(const struct queue *q, struct byte_buf *b)
         queue_filter_write(
             b, &(struct queue_filter_spec){.subject = slice_from(f->subject, sizeof QUEUES_TOPICS - 1),
                                            .parent = f->parent,
+                                           .paused = f->paused,
                                            .restricted = f->restricted,
                                            .has_position = true,
                                            .position = f->position});
@@ -172,6 +173,8 @@ void queues_audit(struct queues *t)
     {
         while (q->listed > 0 && queue_item_at(q, 0)->seq < first)
             queue_pop(t, q);
+        if (q->withheld.newest < first)
+            q->withheld.messages = q->withheld.bytes = 0;
         if (q->rest > 0 && q->count_from == 0) {
             q->count_from = q->rest_from;
             q->rest = q->rest_bytes = 0;

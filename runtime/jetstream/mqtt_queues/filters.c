@@ -22,18 +22,19 @@ struct search {
     const struct queue *queue;
     uint64_t seq;
     slice subject;
+    bool paused;
 };
 
 static bool is_not_it(void *search, void *filter)
 {
     const struct search *s = search;
     const struct queue_filter *f = filter;
-    return f->queue != s->queue || f->paused || !queue_filter_holds(f, s->seq, s->subject);
+    return f->queue != s->queue || f->paused != s->paused || !queue_filter_holds(f, s->seq, s->subject);
 }
 
-bool queue_delivers(struct queues *t, const struct queue *q, uint64_t seq, slice subject)
+static bool holds(struct queues *t, const struct queue *q, uint64_t seq, slice subject, bool paused)
 {
-    struct search s = {q, seq, subject};
+    struct search s = {q, seq, subject, paused};
     if (q->filter_count > QUEUE_FEW_FILTERS) {
         bool failed = false, found = !filter_index_each(t->term.filters, subject, is_not_it, &s, &failed);
         if (!failed)
@@ -44,6 +45,16 @@ bool queue_delivers(struct queues *t, const struct queue *q, uint64_t seq, slice
             return true;
     }
     return false;
+}
+
+bool queue_delivers(struct queues *t, const struct queue *q, uint64_t seq, slice subject)
+{
+    return holds(t, q, seq, subject, false);
+}
+
+bool queue_withholds(struct queues *t, const struct queue *q, uint64_t seq, slice subject)
+{
+    return q->has_paused && holds(t, q, seq, subject, true);
 }
 
 static int compare_spec(const void *spec, const void *filter)
@@ -160,8 +171,8 @@ bool queue_configure(struct queues *t, struct queue *q, const struct queue_spec 
     while (queue_filter_next(&r, &f)) {
         const struct queue_filter *old = queue_filter_find(q, &f);
         kept += old != NULL;
-        other_messages |= old != NULL ? old->paused != f.paused : takes_position(q, &f);
-        other_rules |= old != NULL && old->restricted != f.restricted;
+        other_messages |= old == NULL && takes_position(q, &f);
+        other_rules |= old != NULL && (old->restricted != f.restricted || old->paused != f.paused);
     }
     other_messages |= other_rules || kept != q->filter_count;
     bool changed = q->deleted || other_rules || kept != q->filter_count || kept != spec->filter_count;
@@ -177,18 +188,6 @@ bool queue_configure(struct queues *t, struct queue *q, const struct queue_spec 
     if (other_messages)
         queue_recount(t, q);
     return changed;
-}
-
-void queue_unpause(struct queues *t, struct queue *q)
-{
-    if (!q->has_paused)
-        return;
-    queue_settle_positions(t, q);
-    for (size_t i = 0; i < q->filter_count; i++)
-        q->filters[i].paused = false;
-    q->has_paused = false;
-    queue_forget(t, q);
-    queue_recount(t, q);
 }
 
 bool queues_report_filters(const struct queues *t)

@@ -95,6 +95,11 @@ struct queue {
     uint64_t newest, newest_sent;
     /* The latest expiry of its messages, and the earliest of those that expire before an older message. */
     uint32_t last_expiry, early_expiry;
+    /* The messages that its paused filters hold. They have limits of their own, so that they displace no
+     * others. */
+    struct {
+        uint64_t messages, bytes, newest;
+    } withheld;
     struct queue_reader reader;
 
     uint64_t entry;      /* the sequence of its stored entry; 0: none */
@@ -218,6 +223,8 @@ void queue_watch(struct queues *, struct queue *);
 bool queue_filter_holds(const struct queue_filter *, uint64_t seq, slice subject);
 /* Returns whether a filter of the queue that is not paused holds the message. */
 bool queue_delivers(struct queues *, const struct queue *, uint64_t seq, slice subject);
+/* Returns whether a paused filter of the queue holds the message. */
+bool queue_withholds(struct queues *, const struct queue *, uint64_t seq, slice subject);
 /* Returns the queue's filter for this spec, or NULL. */
 struct queue_filter *queue_filter_find(const struct queue *, const struct queue_filter_spec *);
 /* Moves the floor into the positions of the filters. */
@@ -225,8 +232,6 @@ void queue_settle_positions(const struct queues *, struct queue *);
 /* Gives the queue, which may be deleted, the spec's session and filters. It must have nothing sent. Returns
  * whether the entry has to be written. An allocation failure makes the engine stale. */
 bool queue_configure(struct queues *, struct queue *, const struct queue_spec *);
-/* Ends the pause of all filters. */
-void queue_unpause(struct queues *, struct queue *);
 void queue_remove_filters(struct queues *, struct queue *);
 
 /* ---- entries.c ---- */
@@ -254,6 +259,9 @@ enum store_rc queue_send(struct queues *, struct queue *);
 void queue_probe(struct queues *, const struct queue *);
 /* Moves the queue past its first listed message. */
 void queue_pop(struct queues *, struct queue *);
+/* Moves the paused filters past their oldest messages while `must_drop` says so. */
+enum store_rc queue_drop_withheld(struct queues *, struct queue *,
+                                  bool (*must_drop)(const struct queues *, const struct queue *));
 /* Has retention check all the queue's messages, and forgets them. Call it before filters are removed. */
 void queue_forget(struct queues *, struct queue *);
 /* Starts to count the messages of a queue that has forgotten them. */

@@ -143,7 +143,6 @@ static void end_reader(struct queues *t, struct queue *q)
 static void go_offline(struct queues *t, struct queue *q)
 {
     end_reader(t, q);
-    queue_unpause(t, q);
     if (q->dirty)
         queue_write(t, q);
     queue_wake(t, q);
@@ -312,8 +311,8 @@ static void on_info(struct queues *t, const struct stream_message *m)
         refuse(t, m->reply, QUEUE_MISSING, "queue not found", 0);
         return;
     }
-    put_number(&b, "{\"num_pending\":", queue_messages(q));
-    put_number(&b, ",\"bytes\":", queue_bytes(q));
+    put_number(&b, "{\"num_pending\":", queue_messages(q) + q->withheld.messages);
+    put_number(&b, ",\"bytes\":", queue_bytes(q) + q->withheld.bytes);
     put_number(&b, ",\"dropped\":", q->dropped);
     reply_now(t, m->reply, &b);
 }

@@ -53,7 +53,7 @@ struct queue_credit {
 struct queue_filter_spec {
     slice subject;     /* without QUEUES_TOPICS */
     bool parent;       /* it stands for the parent of a filter that ends in "#" */
-    bool paused;       /* it keeps its messages and delivers none, until the session leaves */
+    bool paused;       /* it keeps its messages and delivers none */
     bool has_position; /* otherwise a filter that the queue lacks starts at the stream's end */
     bool resumes;      /* the position counts only if the whole queue was lost */
     bool restricted;   /* it holds only the messages that the queue's rules admit */
