@@ -107,6 +107,7 @@ struct origin {
     bool mapped; /* the frame's subject was mapped, so no server has served the new subject's groups */
     enum hub_choice choice;
     enum mqtt_copy mqtt_copy;
+    struct mqtt_capture *capture; /* mqtt_copy.h; NULL: the publisher waits for no stream */
     /* Another cluster's response to a request of this one; it may go wherever there is interest. */
     bool answer;
     bool

@@ -16,6 +16,13 @@
 
 #define MQTT_COPY_HEAD SLICE_LIT("NATS/1.0\r\nNmqtt-Pub:")
 
+/* Lets an MQTT publisher wait for a stream of this server that captures its live message. No other subscriber
+ * sees the reply subject. */
+struct mqtt_capture {
+    /* Returns the subject for the stream's PubAck, which is valid until the next call; or an empty one. */
+    slice (*expect_ack)(struct mqtt_capture *);
+};
+
 /* Returns whether another server would conclude from these headers that there is a stored copy. */
 static inline bool mqtt_copy_is_announced(slice hdr)
 {

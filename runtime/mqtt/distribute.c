@@ -1,4 +1,6 @@
 /* A message of MQTT to everybody, and what is kept of it: for sessions, and for who subscribes later. */
+#include "base/container_of.h"
+#include "delivery/mqtt_copy.h"
 #include "mqtt/retained.h"
 #include "mqtt/session_private.h"
 #include "mqtt/sparkplug.h"
@@ -199,6 +201,54 @@ static void tell_all(const struct mqtt_publisher *s, struct message *m)
                      m);
 }
 
+/* A message that the stream can never take is acknowledged, because its client would repeat it for ever. A
+ * part of an atomic batch has an empty reply. */
+static void on_captured(void *ctx, const struct mqtt_reply *reply)
+{
+    struct mqtt_ack *a = ctx;
+    struct mqtt_js_response answer;
+    char why[MQTT_ERROR_MAX];
+    if (!mqtt_parse_response(reply, &answer) && (reply->failed != NULL || reply->data.len > 0)) {
+        log_limited_key(a->client->host->log, LOG_WRN, SLICE_LIT("mqtt capture"),
+                        "%s - The stream that captures an MQTT topic has not stored a message: %s",
+                        a->client->label, mqtt_error_text(&answer.error, why));
+        if (answer.outcome == MQTT_FULL || answer.outcome == MQTT_PASSING)
+            mqtt_ack_fail(a, &answer);
+        else if (a->type == CODEC_MQTT_PUBACK)
+            a->reason = MQTT_UNSPECIFIED;
+    }
+    free(answer.memory);
+    mqtt_ack_settle(a);
+}
+
+struct capture {
+    struct mqtt_capture hook;
+    const struct mqtt_publisher *publisher;
+    struct mqtt_ack *ack;
+    bool failed;
+};
+
+static slice expect_ack(struct mqtt_capture *hook)
+{
+    struct capture *c = CONTAINER_OF(hook, struct capture, hook);
+    slice reply = mqtt_expect_reply(c->publisher->account, c->publisher->loop, on_captured, c->ack);
+    if (reply.len > 0)
+        mqtt_ack_wait(c->ack);
+    c->failed |= reply.len == 0;
+    return reply;
+}
+
+/* Publishes the live copy. `a`, unless it is NULL, waits for the stream that captures it. */
+static void publish_live(const struct mqtt_publisher *s, struct message *m, struct mqtt_ack *a)
+{
+    struct capture capture = {{expect_ack}, s, a, false};
+    s->from->capture = a != NULL ? &capture.hook : NULL;
+    tell_all(s, m);
+    s->from->capture = NULL;
+    if (capture.failed)
+        fail_for_memory(s, a);
+}
+
 /* A birth is kept under a subject of its own, and told there. */
 static void certify(const struct mqtt_publisher *s, const struct mqtt_publication *p, slice subject,
                     struct mqtt_ack *a)
@@ -262,7 +312,7 @@ void mqtt_distribute(const struct mqtt_publisher *s, const struct mqtt_publicati
     if (m.hdr.len == 0)
         fail_for_memory(s, a);
     else
-        tell_all(s, &m);
+        publish_live(s, &m, a);
     if (m.hdr.len > 0 && p.qos > 0)
         store(s, &p, slice_make(to, len), a);
     free(to);

@@ -123,6 +123,9 @@ bool mqtt_pause(struct mqtt_account *a, struct net_loop *l, int64_t delay, mqtt_
  * calling back, on allocation failure or after the loop has stopped. */
 bool mqtt_send_request(struct mqtt_account *a, struct net_loop *l, const struct mqtt_request *q,
                        mqtt_reply_fn *answer, void *ctx);
+/* [loop] Like mqtt_send_request for a message that the caller sends, once. Returns its reply subject, which
+ * is valid until the callback, or an empty one instead of false. */
+slice mqtt_expect_reply(struct mqtt_account *a, struct net_loop *l, mqtt_reply_fn *fn, void *ctx);
 /* [its loop] Ends a request without its callback. Does nothing if *handle is NULL. */
 void mqtt_cancel(struct mqtt_pending_request **handle);
 /* Returns when the request's lane last made progress, if it still waits for admission; otherwise 0. */

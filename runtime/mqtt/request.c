@@ -674,3 +674,21 @@ bool mqtt_pause(struct mqtt_account *a, struct net_loop *l, int64_t delay, mqtt_
                                                 .unheard = true};
     return !list->stopped && open_call(&wanted, &(struct message){.subject = SLICE_EMPTY}) != NULL;
 }
+
+slice mqtt_expect_reply(struct mqtt_account *a, struct net_loop *l, mqtt_reply_fn *fn, void *ctx)
+{
+    struct mqtt_request_table *list = &a->host->calls[l->index];
+    const struct mqtt_pending_request wanted = {.id = ++list->last_id,
+                                                .loop = l,
+                                                .account = a,
+                                                .answer = fn,
+                                                .ctx = ctx,
+                                                .retry_timeout = a->host->api_timeout,
+                                                .traits = PIPELINED};
+    char room[MQTT_NAME];
+    struct codec_out out = codec_out_on(room, sizeof room);
+    const struct message m = {
+        .reply = reply_subject(a->host, &(struct mqtt_request){.kind = "CA"}, l->index, wanted.id, &out)};
+    const struct mqtt_pending_request *call = list->stopped ? NULL : open_call(&wanted, &m);
+    return call != NULL ? call->reply : SLICE_EMPTY;
+}

@@ -1275,7 +1275,56 @@ static void a_wide_filter_is_refused_if_its_queue_cannot_have_the_rules(void)
     end();
 }
 
+/* ---- streams that forward a topic ---- */
+
+#define ONE_MESSAGE ",\"max_msgs\":1,\"discard\":\"new\""
+
+static void a_message_that_the_capturing_stream_has_no_room_for_is_not_acknowledged(void)
+{
+    add_server("", JETSTREAM);
+    NEED(READINGS(ONE_MESSAGE ",\"max_msg_size\":100"));
+    struct sim_client *c = log_in(0, 'p', false), *v5 = log_in_v5(0);
+    publish(c, TO("r", 1), 'x', 200);
+    CU_ASSERT_TRUE(has_logged("has not stored a message"));
+    publish(c, TO("r", 1), '1', 1);
+    CU_ASSERT_TRUE(exchange(v5, SLICE_LIT("\x32\7\0\1r\0\1\0x"), SLICE_LIT("\xe0\1\x97")));
+    publish(c, TO("r", 2), '2', 1);
+    CU_ASSERT_TRUE(!exchange(c, PUBREL, PUBCOMP) && sim_client_is_closed(c));
+    NEED(api_says("$JS.API.STREAM.PURGE.R", "", "\"purged\":1"));
+    c = log_in(0, 'p', true);
+    CU_ASSERT_TRUE(exchange(c, PUBREL, PUBCOMP) && api_says("$JS.API.STREAM.INFO.R", "", "\"last_seq\":2,"));
+    NEED(api_says("$JS.API.STREAM.UPDATE.R", "{\"name\":\"R\",\"subjects\":[\"r\"],\"no_ack\":true}",
+                  "no_ack"));
+    publish(c, TO("r", 1), '3', 1);
+    end();
+}
+
+static void a_source_gets_the_acknowledged_messages_of_a_cluster_after_an_outage(void)
+{
+    while (count < 3)
+        add_member("1G");
+    grow_to(3);
+    struct sim_client *c = log_in(0, 'p', false);
+    NEED(api_says("$JS.API.STREAM.CREATE.R",
+                  "{\"name\":\"R\",\"placement\":{\"tags\":[\"t3\"]},\"sources\":[{\"name\":\"$MQTT_msgs\","
+                  "\"subject_transforms\":[{\"src\":\"$MQTT.msgs.r.>\",\"dest\":\"r.>\"}]}]}",
+                  "did_create"));
+    sim_server_run(servers[0], 5 * SECOND);
+    sim_server_end(servers[2], SIM_END_KILL);
+    sim_server_run(servers[0], 10 * SECOND);
+    for (int i = 0; i < 3; i++)
+        publish(c, TO("r/a", 1), 'x', 1);
+    sim_server_run(servers[0], 60 * SECOND);
+    sim_server_again(servers[2], config);
+    sim_server_run(servers[0], 20 * SECOND);
+    CU_ASSERT_TRUE(api_says("$JS.API.STREAM.INFO.R", "", "\"messages\":3,") &&
+                   api_says(MESSAGES, "", "\"messages\":0,"));
+    end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_message_that_the_capturing_stream_has_no_room_for_is_not_acknowledged),
+    UNIT_TEST(a_source_gets_the_acknowledged_messages_of_a_cluster_after_an_outage),
     UNIT_TEST(a_forbidden_filter_has_a_limit_of_its_own),
     UNIT_TEST(a_queue_that_is_made_without_its_client_keeps_to_the_permissions),
     UNIT_TEST(a_wide_filter_is_refused_if_its_queue_cannot_have_the_rules),

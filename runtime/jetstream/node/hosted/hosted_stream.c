@@ -393,6 +393,7 @@ bool hosted_stream_subscribe(struct hosted_stream *h)
     free(h->subs);
     h->subs = subs;
     h->sub_count = count;
+    atomic_store(&h->confirms_mqtt, h->shard->node->cluster == NULL && !c->no_ack);
     atomic_store(&h->accepts_publishes, leads);
     ok = hosted_queues_listen(h, leads, TAG_QUEUES) && ok;
     ok = hosted_redrive_listen(h, leads, TAG_REDRIVE) && ok;

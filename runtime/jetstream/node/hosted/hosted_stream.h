@@ -58,9 +58,10 @@ struct hosted_stream {
     struct delivery_service ingress; /* the subscriber for the stream's subjects */
     struct sub *enqueue_sub;         /* `ingress` queues through it; it is in no sublist */
     atomic_bool accepts_publishes;
-    _Atomic uint64_t leader; /* the peer that its replica follows, or 0 */
-    atomic_bool hands_over;  /* its replica's handover takes the requests, also after the step-down */
-    char channel[16];        /* of its handovers: the hashes of the account's name and its own */
+    atomic_bool confirms_mqtt; /* MQTT publishers wait for its PubAck */
+    _Atomic uint64_t leader;   /* the peer that its replica follows, or 0 */
+    atomic_bool hands_over;    /* its replica's handover takes the requests, also after the step-down */
+    char channel[16];          /* of its handovers: the hashes of the account's name and its own */
     /* Any loop may read these two. */
     _Atomic int64_t led_since;  /* since when (monotonic) it serves clients here; 0: it follows */
     _Atomic int64_t leaderless; /* since when (monotonic) its group has no leader; 0: it has one */

@@ -1,4 +1,5 @@
 #include "base/time_text.h"
+#include "delivery/mqtt_copy.h"
 #include "delivery/msg_trace.h"
 #include "delivery/run.h"
 #include "jetstream/node/hosted/hosted.h"
@@ -83,6 +84,9 @@ static enum delivery_verdict take(struct delivery_service *ingress, struct deliv
     const struct js_node_options *o = &h->shard->node->options;
     if (!accepts(h, m->hdr))
         return DELIVERY_NO;
+    slice reply = m->reply;
+    if (from->capture != NULL && !from->imported && reply.len == 0 && h->confirms_mqtt)
+        m->reply = from->capture->expect_ack(from->capture);
     size_t size = size_of(m), msgs = atomic_load_explicit(&h->waiting, memory_order_relaxed),
            bytes = atomic_load_explicit(&h->waiting_bytes, memory_order_relaxed);
     enum memory_pressure pressure = pressure_on(h, bytes);
@@ -96,6 +100,7 @@ static enum delivery_verdict take(struct delivery_service *ingress, struct deliv
                pressure >= MEMORY_SHORT) {
         from->stall = from->stall > STALL_NS ? from->stall : STALL_NS;
     }
+    m->reply = reply;
     return DELIVERY_YES;
 }
 
