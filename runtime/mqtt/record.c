@@ -6,7 +6,7 @@
  * | member | content |
  * | expiry, created, connected, left | struct mqtt_lifecycle |
  * | options | MQTT_OPTIONS_ALL of the filters that have any |
- * | delivery.last_id | the packet id that was given out last |
+ * | delivery.last_id, delivery.id_offset | as in struct mqtt_queue |
  * | delivery.cursors | that of the PUBREL feed, then two for each filter in the order of "subs" |
  * | delivery.flight | for each packet id in use: id, FLIGHT_ flags, sequence, 1 + index of the filter |
  * | delivery.topics | the subjects of the retained messages among those, in their order |
@@ -228,6 +228,8 @@ static void write_delivery(struct mqtt_session *s, struct codec_json_writer *w)
     codec_json_key(w, SLICE_LIT("delivery"));
     codec_json_object(w);
     codec_json_put_int(w, "last_id", s->queue.last_id);
+    if (s->queue.id_offset != 0)
+        codec_json_put_int(w, "id_offset", s->queue.id_offset);
     codec_json_key(w, SLICE_LIT("cursors"));
     codec_json_array(w);
     codec_json_uint(w, s->pubrel == NULL ? 0 : s->pubrel->cursor);
@@ -310,7 +312,7 @@ struct record {
     bool has_will;
     struct mqtt_lifecycle lifecycle;
     struct delivery_state {
-        uint16_t last_id;
+        uint16_t last_id, id_offset;
         struct codec_json_ints cursors, flight, access;
         slice rules;
         struct codec_json_strings topics;
@@ -337,6 +339,7 @@ static const struct codec_json_field rest_fields[] = {
 static const struct codec_json_table rest_table = CODEC_JSON_TABLE("retained", struct rest, rest_fields);
 
 static const struct codec_json_field delivery_fields[] = {
+    ROW(struct delivery_state, id_offset, "id_offset", UINT),
     ROW(struct delivery_state, last_id, "last_id", UINT),
     ROW(struct delivery_state, cursors, "cursors", INTS),
     ROW(struct delivery_state, flight, "flight", INTS),
@@ -572,6 +575,7 @@ static bool read_delivery(struct record *r)
     if (d->cursors.count != 1 + 2 * r->filter_count || d->flight.count % FLIGHT_NUMBERS != 0)
         return false;
     r->session->queue.last_id = d->last_id;
+    r->session->queue.id_offset = d->id_offset;
     set_cursor(r->session->pubrel, d->cursors.items[0]);
     for (size_t i = 0; i < 2 * r->filter_count; i++) {
         int64_t cursor = d->cursors.items[1 + i];

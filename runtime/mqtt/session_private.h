@@ -355,8 +355,8 @@ struct mqtt_queue {
     struct table by_id, by_source;
     atomic_size_t bytes; /* of the stored messages that entries hold; deliveries on other loops add to it */
     uint32_t behind;     /* feeds whose next message may be older than all that are waiting */
-    uint16_t last_id;
-    struct mqtt_entry *loading; /* whose message is being loaded by its sequence; NULL: it has left */
+    uint16_t last_id, id_offset; /* the last counted packet id; what a derived one adds to its sequence */
+    struct mqtt_entry *loading;  /* whose message is being loaded by its sequence; NULL: it has left */
     bool load_is_open;
     uint64_t must_save;  /* the last change that QoS 2 waits for */
     int64_t merge_since; /* when the queue began to wait for the feeds that are behind; 0: it does not */
