@@ -149,6 +149,8 @@ struct sub *mqtt_subscribe(struct mqtt_account *a, struct epoch_reader *r, slice
                            struct delivery_service *service);
 /* Writes the body of a request that deletes the message `seq` into `out`, and returns it. */
 slice mqtt_delete_body(uint64_t seq, char out[MQTT_NAME]);
+/* Returns whether a reply to STREAM.INFO comes from a replica that knows no leader. */
+bool mqtt_info_is_leaderless(slice info);
 /* Returns whether this is the reply subject of a request that was `unwatched`. */
 bool mqtt_reply_is_unwatched(slice subject);
 /* [loop] Fails the loop's pending requests, and refuses further ones. */

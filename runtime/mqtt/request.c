@@ -202,7 +202,7 @@ static void admit_waiting(struct mqtt_lane *lane)
 /* ---- the end of a request ---- */
 
 /* A replica that has lost its group answers STREAM.INFO with its old state, possibly before the leader. */
-static bool is_leaderless(slice info)
+bool mqtt_info_is_leaderless(slice info)
 {
     const slice group = SLICE_LIT("\"raft_group\":"), leader = SLICE_LIT("\"leader\":");
     return memmem(slice_ptr(info), info.len, group.ptr, group.len) != NULL &&
@@ -322,7 +322,8 @@ static bool calls_for_retry(struct mqtt_pending_request *call, const struct mqtt
     enum { ERROR_WITHIN = 128 }; /* bytes; only the type of a response comes before its error */
     struct mqtt_js_response answer;
     int64_t lasted = call->loop->now - call->asked;
-    if ((call->traits & PREFERS_LEADER) && call->retry_timeout <= MQTT_BRIEFLY && is_leaderless(r->data))
+    if ((call->traits & PREFERS_LEADER) && call->retry_timeout <= MQTT_BRIEFLY &&
+        mqtt_info_is_leaderless(r->data))
         return true;
     if (!is_repeated_here(call) ||
         memmem(r->data.ptr, slice_first(r->data, ERROR_WITHIN).len, "\"error\"", 7) == NULL)

@@ -663,7 +663,8 @@ static void on_info(void *ctx, const struct mqtt_reply *reply)
     r->check = ok ? CHECK_FOLLOWING : CHECK_NONE;
     r->check_end = info.state.last_seq;
     if (ok && !r->loading) {
-        r->suspect = disagrees(r, &info);
+        /* Across a gateway, an outdated replica's reply can take the place of the leader's every time. */
+        r->suspect = disagrees(r, &info) || mqtt_info_is_leaderless(reply->data);
         r->refused &= now - r->progress_at < CHECK_INTERVAL;
         r->progress_at = r->refused ? r->progress_at : now;
     } else if (!ok && info.outcome != MQTT_PASSING) {

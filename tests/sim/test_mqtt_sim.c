@@ -156,6 +156,7 @@ static void a_full_disk_after_an_election_closes_no_publisher(void)
 static void a_stale_replica_does_not_confirm_the_retained_index(void)
 {
     CU_ASSERT_PTR_NULL(mqtt_fleet_sim(400012, NULL));
+    CU_ASSERT_PTR_NULL(mqtt_fleet_sim(87, NULL));
 }
 
 /* Plays only the cells of a single server. */
