@@ -96,7 +96,7 @@ void mqtt_link_tick(struct mqtt_account *a, struct net_loop *l)
 {
     char subject[MQTT_NAME];
     const struct mqtt_request ping = mqtt_link_ping(a, subject);
-    bool may_lack_queues = !a->host->alone || (a->had_records && a->link.restored == 0);
+    bool may_lack_queues = !a->host->alone || a->link.restored == 0;
     if (a->link.readers > 0 || (mqtt_link_is_known(a) && may_lack_queues))
         (void)mqtt_send_request(a, l, &ping, on_pong, a);
     bool wanted = a->link.in_doubt || (!mqtt_link_is_known(a) && !a->host->uses_consumers);

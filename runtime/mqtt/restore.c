@@ -275,12 +275,16 @@ bool mqtt_restore_queues(struct mqtt_account *a, struct net_loop *l, const struc
     const struct mqtt_request q = {.kind = "SL", .subject = SLICE_LIT("$JS.API.STREAM.INFO.$MQTT_sess")};
     if (a->link.restored == pong->link || atomic_exchange(&a->link.restoring, true))
         return false;
+    /* A single server pings as soon as it has opened the account. */
+    bool has_no_records = a->host->alone && !a->had_records && a->link.restored == 0;
     a->link.restored = pong->incomplete ? 0 : pong->link;
     struct pass *p = pong->incomplete ? malloc(sizeof *p) : NULL;
     if (p != NULL) {
         *p =
             (struct pass){.account = a, .loop = l, .done = done, .link = pong->link, .stream_end = pong->seq};
-        if (mqtt_send_request(a, l, &q, on_stream_info, p))
+        if (has_no_records)
+            report(p);
+        if (has_no_records || mqtt_send_request(a, l, &q, on_stream_info, p))
             return true;
     }
     free(p);

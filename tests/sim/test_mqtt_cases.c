@@ -1322,7 +1322,21 @@ static void a_source_gets_the_acknowledged_messages_of_a_cluster_after_an_outage
     end();
 }
 
+/* ---- costs ---- */
+
+static void a_new_store_is_not_searched_for_lost_queues(void)
+{
+    add_server("", JETSTREAM);
+    NEED(exchange(log_in(0, 's', false), SUBSCRIBE_T, SUBACK));
+    struct sim_client *c = sim_client_new(servers[0], true);
+    sim_client_send(c, "SUB $JS.API.STREAM.MSG.GET.* 1\r\n");
+    sim_server_run(servers[0], 10 * SECOND);
+    CU_ASSERT_PTR_NULL(memmem(slice_ptr(sim_client_received(c)), sim_client_received(c).len, "MSG", 3));
+    end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_new_store_is_not_searched_for_lost_queues),
     UNIT_TEST(a_message_that_the_capturing_stream_has_no_room_for_is_not_acknowledged),
     UNIT_TEST(a_source_gets_the_acknowledged_messages_of_a_cluster_after_an_outage),
     UNIT_TEST(a_forbidden_filter_has_a_limit_of_its_own),
