@@ -258,7 +258,9 @@ bool mqtt_entry_admit(struct mqtt_session *s, struct mqtt_entry *e)
 void mqtt_entry_finish(struct mqtt_session *s, struct mqtt_entry *e)
 {
     s->changes++;
-    if (e->id != 0 && e->change <= s->saving_changes && !mqtt_entry_is_shared(e)) {
+    /* After a crash, the queue's position shows that such a message is complete. */
+    bool is_in_queue = e->qos == 1 && s->reader != NULL && e->source.feed == s->reader;
+    if (e->id != 0 && e->change <= s->saving_changes && !is_in_queue && !mqtt_entry_is_shared(e)) {
         s->queue.outdated = s->changes;
         plan_checkpoint(s);
     }
