@@ -1335,7 +1335,25 @@ static void a_new_store_is_not_searched_for_lost_queues(void)
     end();
 }
 
+static void a_start_after_a_kill_does_not_read_a_block_for_each_commit(void)
+{
+    enum { COMMITS = 200, SIZE = 2000 };
+    add_server("", JETSTREAM);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    struct sim_client *c = log_in(0, 'p', false);
+    for (int i = 0; i < COMMITS; i++)
+        publish(c, TO("t", 1, .retain = true), 'x', SIZE);
+    const struct sim_disk_counts *counts = sim_disk_counts(sim_server_disk(servers[0]));
+    uint64_t before = counts->bytes_read;
+    crash();
+    CU_ASSERT_TRUE(api_says(MESSAGES, "", "\"messages\":201,"));
+    printf("%llu bytes were read\n", (unsigned long long)(counts->bytes_read - before));
+    CU_ASSERT_TRUE(counts->bytes_read - before < (uint64_t)40 * COMMITS * SIZE);
+    end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_start_after_a_kill_does_not_read_a_block_for_each_commit),
     UNIT_TEST(a_new_store_is_not_searched_for_lost_queues),
     UNIT_TEST(a_message_that_the_capturing_stream_has_no_room_for_is_not_acknowledged),
     UNIT_TEST(a_source_gets_the_acknowledged_messages_of_a_cluster_after_an_outage),
