@@ -1352,7 +1352,28 @@ static void a_start_after_a_kill_does_not_read_a_block_for_each_commit(void)
     end();
 }
 
+static void a_queue_whose_entry_is_damaged_is_restored_with_its_messages(void)
+{
+    add_server("", JETSTREAM);
+    struct sim_client *c = log_in(0, 's', false), *publisher = log_in(0, 'p', false);
+    NEED(exchange(c, SUBSCRIBE_T, SUBACK));
+    subscribe_and_leave(0, 'o', SLICE_LIT("\x82\6\0\1\0\1u\1"));
+    publish(publisher, TO("t", 1), '1', 1);
+    NEED(receives(c, "1"));
+    sim_client_close(c);
+    sim_server_run(servers[0], SECOND);
+    publish(publisher, TO("t", 1), '2', 1);
+    sim_server_end(servers[0], SIM_END_STOP);
+    NEED(sim_disk_flip(sim_server_disk(servers[0]), "/data/jetstream/$G/streams/$MQTT_msgs/msgs/1.blk", 45,
+                       0xff) == 0);
+    sim_server_again(servers[0], config);
+    publish(log_in(0, 'p', true), TO("t", 1), '3', 1);
+    CU_ASSERT_TRUE(has_logged("Restored 1 lost MQTT queues") && receives(log_in(0, 's', true), "23"));
+    end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_queue_whose_entry_is_damaged_is_restored_with_its_messages),
     UNIT_TEST(a_start_after_a_kill_does_not_read_a_block_for_each_commit),
     UNIT_TEST(a_new_store_is_not_searched_for_lost_queues),
     UNIT_TEST(a_message_that_the_capturing_stream_has_no_room_for_is_not_acknowledged),

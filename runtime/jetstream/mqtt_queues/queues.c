@@ -3,8 +3,9 @@
 #include "store/format/hash.h"
 #include <stdio.h>
 
-#define FLUSH_TIMEOUT (200 * QUEUES_MS) /* for which other queues' work may delay the reply to a flush */
-#define REOPEN_DELAY  (3 * QUEUES_TICK) /* until connected sessions have found a new leader */
+#define FLUSH_TIMEOUT (200 * QUEUES_MS)  /* for which other queues' work may delay the reply to a flush */
+#define REOPEN_DELAY  (3 * QUEUES_TICK)  /* until connected sessions have found a new leader */
+#define RESTORE_WAIT  (30 * QUEUES_TICK) /* for the queues whose entries are damaged */
 #define WARN_INTERVAL (60 * QUEUES_TICK)
 
 enum { TURN_BUDGET = 4096, LOG_LINES_PER_TICK = 10 };
@@ -115,7 +116,7 @@ static bool needs(struct stream_holder *h, uint64_t seq, slice subject)
     bool failed = false;
     if (is_entry(subject))
         return true;
-    if (t->state != QUEUES_SERVING) {
+    if (t->state != QUEUES_SERVING || t->term.spares_until != 0) {
         t->kept_blindly |= t->has_entries;
         return t->has_entries;
     }
@@ -321,6 +322,7 @@ static int64_t next_turn(const struct queues *t)
             0 ||
         stream_config(t->stream)->max_age > 0;
     int64_t due = earlier_if(ticks, term->tick_at, STORE_TIME_NONE);
+    due = earlier_if(term->spares_until != 0, term->spares_until, due);
     due = earlier_if(term->evict_at != 0, term->evict_at, due);
     due = earlier_if(term->released.len > 0, term->release_at, due);
     due = earlier_if(term->congested.first != NULL, term->retry_at, due);
@@ -347,7 +349,12 @@ static int64_t serve(struct queues *t, struct queue_limits limits)
         tick(t);
     enum store_rc indexing = queues_index(t);
     t->budget = TURN_BUDGET;
-    if (indexing == STORE_OK)
+    if (term->spares_until != 0 && (!term->incomplete || t->now >= term->spares_until)) {
+        term->spares_until = 0;
+        term->relief.next_at = t->now + REOPEN_DELAY; /* Retention goes first. */
+        repeat_retention(t);
+    }
+    if (indexing == STORE_OK && term->spares_until == 0)
         queues_relieve(t);
     enum store_rc serving = serve_queues(t);
     bool level = indexing == STORE_OK && serving == STORE_OK;
@@ -378,6 +385,15 @@ static bool may_lack_entries(const struct queues *t)
     return t->term.count == 0 || c->max_age > 0 || c->max_msgs > 0 || c->max_bytes > 0;
 }
 
+static bool is_damaged(const struct queues *t)
+{
+    struct store_lost first;
+    size_t ranges;
+    uint64_t bytes;
+    return store_lost_data(stream_store(t->stream), &first, 1, &ranges, &bytes) == STORE_OK &&
+           (ranges > 0 || bytes > 0);
+}
+
 int64_t queues_turn(struct queues *t, bool leads, struct queue_limits limits, int64_t now)
 {
     t->now = now;
@@ -397,7 +413,8 @@ int64_t queues_turn(struct queues *t, bool leads, struct queue_limits limits, in
         t->state = QUEUES_SERVING;
         t->term.tick_at = now + QUEUES_TICK;
         t->term.warn_at = now + WARN_INTERVAL;
-        t->term.incomplete = may_lack_entries(t);
+        t->term.spares_until = is_damaged(t) ? now + RESTORE_WAIT : 0;
+        t->term.incomplete = t->term.spares_until != 0 || may_lack_entries(t);
         t->term.relief.next_at = t->term.count > 0 ? now + REOPEN_DELAY : 0;
         repeat_retention(t);
     }

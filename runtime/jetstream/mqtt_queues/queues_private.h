@@ -159,7 +159,9 @@ struct queues_term {
     int64_t evict_at;  /* when max_age takes the next message; 0: never */
     bool must_audit;   /* there was a bulk removal */
     bool must_find_entries; /* ... which may have taken entries */
-    bool incomplete;        /* The replies to pings ask for queues to be restored from the session records. */
+    int64_t spares_until; /* Until then retention keeps everything, because damage may have taken an entry; 0:
+                             not. */
+    bool incomplete;      /* The replies to pings ask for queues to be restored from the session records. */
     struct queues_relief {
         uint64_t allowance; /* the bytes that the stream may have */
         int64_t measure_at, next_at;
