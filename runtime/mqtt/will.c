@@ -84,6 +84,10 @@ static bool bind_will(struct client *c, bool maps)
     w->configured = configured_user(c->host, w) != NULL &&
                     !accounts_is_hidden_user(accounts_now(&c->host->accounts), slice_str(w->user));
     mqtt_of(c)->will = w;
+    if (!mqtt_will_is_storable(mqtt_of(c)->host, w))
+        log_limited_key(c->host->log, LOG_WRN, SLICE_LIT("mqtt will"),
+                        "%s - The will cannot be stored, for its size or topic, so a crash would lose it",
+                        c->label);
     return true;
 }
 
