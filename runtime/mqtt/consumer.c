@@ -28,7 +28,7 @@ static void put_filter_subject(const struct mqtt_feed *f, struct codec_json_writ
 
 void mqtt_feed_write_config(const struct mqtt_feed *f, bool brief, struct codec_json_writer *w)
 {
-    const struct mqtt_consumer *c = &f->consumer;
+    const struct mqtt_consumer *c = f->consumer;
     if (f->config != NULL && !brief && f->state != MQTT_FEED_CREATE) {
         codec_json_raw(w, slice_str(f->config));
         return;
@@ -63,7 +63,7 @@ static void ask(struct mqtt_feed *f, const char *kind, const char *verb, slice b
                 mqtt_session_reply_fn *fn)
 {
     char subject[3 * MQTT_NAME];
-    snprintf(subject, sizeof subject, "$JS.API.CONSUMER.%s.%s.%s", verb, stream_of(f), f->consumer.durable);
+    snprintf(subject, sizeof subject, "$JS.API.CONSUMER.%s.%s.%s", verb, stream_of(f), f->consumer->durable);
     const struct mqtt_request q = {.kind = kind, .subject = slice_str(subject), .body = body};
     mqtt_session_request(f->session, &q, fn, f);
 }
@@ -82,7 +82,7 @@ static void fail(struct mqtt_feed *f, const struct mqtt_js_response *answer)
     else if (!s->closed)
         log_limited_key(s->account->host->clients->log, LOG_WRN, SLICE_LIT("mqtt consumer"),
                         "%s - Unable to resume JetStream consumer \"%s\", will retry: %s",
-                        s->client != NULL ? s->client->label : "MQTT", f->consumer.durable, why);
+                        s->client != NULL ? s->client->label : "MQTT", f->consumer->durable, why);
     mqtt_feed_requested(f, false);
 }
 
@@ -115,12 +115,12 @@ static void on_info(struct mqtt_session *s, void *ctx, struct mqtt_js_response *
         if (s->client != NULL && !s->queue_left)
             client_log(s->client, LOG_WRN,
                        "JetStream consumer \"%s\" of the session is gone; creating it again",
-                       f->consumer.durable);
+                       f->consumer->durable);
         f->state = MQTT_FEED_CREATE;
         f->was_lost = !s->queue_left; /* Otherwise a conversion has yet to create it. */
-        f->consumer.start = f->was_lost ? 0 : f->consumer.start;
-    } else if (f->shared && answer->error.err_code == MQTT_JS_PENDING_LIMIT && f->consumer.max_pending > 1) {
-        f->consumer.max_pending /= 2; /* until the limit of the account or the server allows it */
+        f->consumer->start = f->was_lost ? 0 : f->consumer->start;
+    } else if (f->shared && answer->error.err_code == MQTT_JS_PENDING_LIMIT && f->consumer->max_pending > 1) {
+        f->consumer->max_pending /= 2; /* until the limit of the account or the server allows it */
     } else if (!mqtt_response_has(answer, answer->has_config)) {
         fail(f, answer);
         return;
@@ -167,7 +167,7 @@ static void end_delete(struct mqtt_feed *f, const struct mqtt_js_response *answe
         if (!s->loop->stopping)
             log_limited_key(s->account->host->clients->log, LOG_WRN, SLICE_LIT("mqtt delete"),
                             "Unable to delete JetStream consumer \"%s\" of an MQTT session: %s",
-                            f->consumer.durable, mqtt_error_text(&answer->error, why));
+                            f->consumer->durable, mqtt_error_text(&answer->error, why));
     }
     f->state = MQTT_FEED_DELETED;
     mqtt_feed_requested(f, true);
@@ -191,7 +191,7 @@ static void ask_group(struct mqtt_feed *f, enum group_verb verb, const char *kin
                       mqtt_session_reply_fn *fn)
 {
     char last[2 * MQTT_NAME], subject[3 * MQTT_NAME], body[MQTT_RECORD_GET];
-    snprintf(last, sizeof last, "$share.%s%s.%s", f->consumer.durable, kind, session);
+    snprintf(last, sizeof last, "$share.%s%s.%s", f->consumer->durable, kind, session);
     struct mqtt_request q = {.kind = "MS",
                              .subject = mqtt_record_subject(f->session->account, last, subject)};
     if (verb == GROUP_FIND) {

@@ -51,7 +51,7 @@ static bool switch_to_queue(struct mqtt_session *s)
             f->positions[part] = old->cursor > old->floor ? old->cursor : old->floor;
             if (old->maybe_sent > f->positions[part] && old->maybe_sent > s->reader->maybe_sent)
                 s->reader->maybe_sent = old->maybe_sent;
-            if (mqtt_feed_new(s, MQTT_FEED_STRAY, NULL, &old->consumer) == NULL)
+            if (mqtt_feed_new(s, MQTT_FEED_STRAY, NULL, old->consumer) == NULL)
                 return false;
             mqtt_feed_close(old);
         }
@@ -77,7 +77,7 @@ static bool switch_to_consumers(struct mqtt_session *s)
         for (size_t part = 0; part < mqtt_filter_parts(f); part++) {
             struct mqtt_feed *feed = f->feeds[part];
             feed->cursor = feed->accepted = mqtt_filter_position(s, f, part);
-            feed->consumer.start = is_exact || feed->cursor > 0 ? mqtt_filter_floor(s, f, part) + 1 : 0;
+            feed->consumer->start = is_exact || feed->cursor > 0 ? mqtt_filter_floor(s, f, part) + 1 : 0;
         }
     }
     for (struct mqtt_entry *e = s->queue.publishes.first; e != NULL; e = e->next) {

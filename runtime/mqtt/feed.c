@@ -42,7 +42,7 @@ static void name_group(struct mqtt_feed *f)
     char first[MQTT_HASH + 1], second[MQTT_HASH + 1];
     mqtt_hash(f->filter->link.key, first);
     mqtt_hash(slice_from(f->filter->link.key, 1), second);
-    snprintf(f->consumer.durable, MQTT_NAME, QUEUES_GROUPS "%s%s%s", first, second,
+    snprintf(f->consumer->durable, MQTT_NAME, QUEUES_GROUPS "%s%s%s", first, second,
              f->kind == MQTT_FEED_PARENT ? "_parent" : "");
 }
 
@@ -52,21 +52,21 @@ static void new_consumer(struct mqtt_feed *f)
     const struct mqtt_settings settings = mqtt_settings_now(s->account->host);
     char token[MQTT_TOKEN + 1];
     /* A session with an expiry keeps its consumers until the reaper ends it. */
-    f->consumer = (struct mqtt_consumer){
+    *f->consumer = (struct mqtt_consumer){
         .ack_wait = settings.ack_wait,
         .inactive = s->lifecycle.expiry > 0 && !f->shared ? 0 : settings.consumer_inactive,
         .max_pending = settings.max_ack_pending,
         .in_memory = settings.consumers_in_memory};
     mqtt_token(s->account->host, token);
-    snprintf(f->consumer.durable, MQTT_NAME, "%s_%s", s->hash, token);
-    snprintf(f->consumer.deliver, MQTT_NAME, "$MQTT.sub.%s", token);
+    snprintf(f->consumer->durable, MQTT_NAME, "%s_%s", s->hash, token);
+    snprintf(f->consumer->deliver, MQTT_NAME, "$MQTT.sub.%s", token);
     if (f->shared) {
         name_group(f);
-        f->consumer.max_pending = GROUP_PENDING_MAX;
+        f->consumer->max_pending = GROUP_PENDING_MAX;
     }
     if (f->kind == MQTT_FEED_PUBREL) {
-        snprintf(f->consumer.durable, MQTT_NAME, "$MQTT_PUBREL_%s", s->hash);
-        snprintf(f->consumer.deliver, MQTT_NAME, "$MQTT.deliver.pubrel.%s", s->hash);
+        snprintf(f->consumer->durable, MQTT_NAME, "$MQTT_PUBREL_%s", s->hash);
+        snprintf(f->consumer->deliver, MQTT_NAME, "$MQTT.deliver.pubrel.%s", s->hash);
     }
 }
 
@@ -89,7 +89,7 @@ static size_t bytes_in_record(const struct mqtt_feed *f)
 struct mqtt_feed *mqtt_feed_new(struct mqtt_session *s, enum mqtt_feed_kind kind, struct mqtt_filter *filter,
                                 const struct mqtt_consumer *existing)
 {
-    struct mqtt_feed *f = calloc(1, sizeof *f);
+    struct mqtt_feed *f = calloc(1, sizeof *f + (kind == MQTT_FEED_QUEUE ? 0 : sizeof *f->consumer));
     if (f == NULL)
         return NULL;
     atomic_init(&f->refs, 1);
@@ -100,9 +100,9 @@ struct mqtt_feed *mqtt_feed_new(struct mqtt_session *s, enum mqtt_feed_kind kind
     f->state = existing != NULL ? MQTT_FEED_CHECK : MQTT_FEED_CREATE;
     f->fresh = s->batch != NULL && kind != MQTT_FEED_QUEUE;
     if (existing != NULL)
-        f->consumer = *existing;
+        *f->consumer = *existing;
     else if (kind == MQTT_FEED_QUEUE)
-        f->consumer.ack_wait = mqtt_settings_now(s->account->host).ack_wait;
+        s->reading.ack_wait = mqtt_settings_now(s->account->host).ack_wait;
     else
         new_consumer(f);
     struct mqtt_feed **list = list_of(f);
@@ -250,11 +250,11 @@ static void pull(struct mqtt_feed *f, uint32_t batch)
 {
     struct mqtt_session *s = f->session;
     char subject[2 * MQTT_NAME], body[MQTT_NAME];
-    snprintf(subject, sizeof subject, "$JS.API.CONSUMER.MSG.NEXT.$MQTT_msgs.%s", f->consumer.durable);
+    snprintf(subject, sizeof subject, "$JS.API.CONSUMER.MSG.NEXT.$MQTT_msgs.%s", f->consumer->durable);
     snprintf(body, sizeof body, "{\"batch\":%u,\"expires\":%lld}", batch, (long long)PULL_EXPIRY);
     f->credit = batch;
     mqtt_feed_retry(f, PULL_EXPIRY + MQTT_SECOND);
-    mqtt_publish_with_reply(s->account, s->loop, slice_str(subject), slice_str(f->consumer.deliver),
+    mqtt_publish_with_reply(s->account, s->loop, slice_str(subject), slice_str(f->consumer->deliver),
                             slice_str(body));
 }
 
@@ -405,7 +405,7 @@ void mqtt_feed_listen(struct mqtt_feed *f)
     struct mqtt_listener *l = malloc(sizeof *l);
     if (l != NULL) {
         *l = (struct mqtt_listener){.service = {.take = take}, .feed = f};
-        l->sub = mqtt_subscribe(s->account, &s->loop->reader, slice_str(f->consumer.deliver), &l->service);
+        l->sub = mqtt_subscribe(s->account, &s->loop->reader, slice_str(f->consumer->deliver), &l->service);
     }
     if (l == NULL || l->sub == NULL) {
         free(l);

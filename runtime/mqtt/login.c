@@ -162,9 +162,9 @@ static void update_threshold(struct mqtt_feed *f)
 {
     const struct mqtt_session *s = f->session;
     int64_t wanted = s->lifecycle.expiry > 0 ? 0 : mqtt_settings_now(s->account->host).consumer_inactive;
-    if (f->shared || f->consumer.inactive == 0 || f->consumer.inactive == wanted)
+    if (f->shared || f == s->reader || f->consumer->inactive == 0 || f->consumer->inactive == wanted)
         return;
-    f->consumer.inactive = wanted;
+    f->consumer->inactive = wanted;
     free(f->config);
     f->config = NULL;
     f->state = MQTT_FEED_CREATE;

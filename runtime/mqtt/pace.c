@@ -87,8 +87,7 @@ static struct mqtt_entry *first_overdue(const struct mqtt_session *s)
 {
     const struct mqtt_entries *list = &s->queue.publishes;
     for (struct mqtt_entry *e = list->first; s->reader != NULL && e != list->unsent; e = e->next) {
-        if (e->source.feed == s->reader && !e->is_gone &&
-            mqtt_entry_is_overdue(s, e, s->reader->consumer.ack_wait))
+        if (e->source.feed == s->reader && !e->is_gone && mqtt_entry_is_overdue(s, e, s->reading.ack_wait))
             return e;
     }
     return NULL;
@@ -130,7 +129,7 @@ static void on_resend_timer(void *ctx)
     if (s->closed)
         return;
     for (struct mqtt_entry *e = s->queue.releases.first; e != s->queue.releases.unsent; e = e->next) {
-        if (mqtt_entry_is_overdue(s, e, s->reader->consumer.ack_wait)) {
+        if (mqtt_entry_is_overdue(s, e, s->reading.ack_wait)) {
             mqtt_send_id(s->client, CODEC_MQTT_PUBREL, e->id, MQTT_OK);
             e->sent_at = s->loop->now;
         }
@@ -143,6 +142,5 @@ void mqtt_plan_resend(struct mqtt_session *s)
 {
     if (s->reader != NULL && s->queue.by_id.count > 0 && s->queue.resend_timer.slot == 0 &&
         !mqtt_is_v5(s->client))
-        net_arm(s->loop, &s->queue.resend_timer, s->loop->now + s->reader->consumer.ack_wait / 4,
-                on_resend_timer, s);
+        net_arm(s->loop, &s->queue.resend_timer, s->loop->now + s->reading.ack_wait / 4, on_resend_timer, s);
 }

@@ -421,7 +421,7 @@ static void accept_pubrel(struct mqtt_session *s, struct mqtt_entry *e, uint64_t
         if (is_new)
             acknowledge(s, known); /* an earlier copy */
         take_ack_subject(known, e);
-        if (delivered > 1 && mqtt_entry_is_overdue(s, known, f->consumer.ack_wait))
+        if (delivered > 1 && mqtt_entry_is_overdue(s, known, f->consumer->ack_wait))
             mqtt_send_id(s->client, CODEC_MQTT_PUBREL, id, MQTT_OK);
     }
     acknowledge(s, e);
@@ -437,7 +437,7 @@ static void accept_again(struct mqtt_session *s, struct mqtt_entry *known, struc
     if (known->sent_at == 0 && known->message == NULL)
         mqtt_entry_set_message(&s->queue, known, mqtt_message_ref(e->message));
     else if (delivered > 1 && known->state == MQTT_ENTRY_PUBLISH &&
-             mqtt_entry_is_overdue(s, known, e->source.feed->consumer.ack_wait))
+             mqtt_entry_is_overdue(s, known, e->source.feed->consumer->ack_wait))
         mqtt_entry_resend(s, known, e->message);
 }
 
@@ -453,7 +453,7 @@ static void on_hold_timer(void *ctx)
         if (!mqtt_entry_is_shared(e))
             continue;
         tell_consumer(s, e, SLICE_LIT("+WPI"));
-        wait = e->source.feed->consumer.ack_wait;
+        wait = e->source.feed->consumer->ack_wait;
     }
     if (wait > 0)
         net_arm(s->loop, &q->hold_timer, s->loop->now + wait / 2, on_hold_timer, s);
@@ -480,7 +480,7 @@ static void accept_new(struct mqtt_session *s, struct mqtt_entry *e, uint64_t de
     f->waiting++;
     count_behind(f);
     if (f->shared && q->hold_timer.slot == 0)
-        net_arm(s->loop, &q->hold_timer, s->loop->now + f->consumer.ack_wait / 2, on_hold_timer, s);
+        net_arm(s->loop, &q->hold_timer, s->loop->now + f->consumer->ack_wait / 2, on_hold_timer, s);
 }
 
 void mqtt_queue_accept(struct mqtt_session *s, struct mqtt_entry *e, uint64_t delivered)

@@ -124,7 +124,7 @@ static bool write_consumers(struct mqtt_session *s, struct codec_json_writer *w)
     }
     for (const struct mqtt_feed *f = s->strays; f != NULL; f = f->next) {
         char key[2 * MQTT_NAME]; /* No filter has a space. */
-        snprintf(key, sizeof key, "unused %s", f->consumer.durable);
+        snprintf(key, sizeof key, "unused %s", f->consumer->durable);
         put_key(&cons, slice_str(key));
         mqtt_feed_write_config(f, true, w);
     }

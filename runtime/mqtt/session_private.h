@@ -88,7 +88,7 @@ struct mqtt_feed {
         uint64_t start; /* the first sequence; 0: the end of the stream */
         bool in_memory;
         char durable[MQTT_NAME], deliver[MQTT_NAME];
-    } consumer;
+    } consumer[]; /* one, but none for the reader */
 };
 
 /* Adds a feed to the session, with a new consumer name or with `existing`. Returns NULL on allocation
@@ -244,8 +244,9 @@ struct mqtt_reading {
     /* The queue has refused the record `refused_at`. A later one may use `fence` instead of its sequence. */
     uint64_t refused_at, fence;
     uint64_t passed; /* the highest position of a filter when the reader last stopped */
-    uint64_t rules;  /* the hash of the user's read rules at the last `open` */
-    bool outdated;   /* the filters have changed since the request was sent */
+    int64_t ack_wait;
+    uint64_t rules; /* the hash of the user's read rules at the last `open` */
+    bool outdated;  /* the filters have changed since the request was sent */
 };
 
 /* A delivery or a probe: jetstream/mqtt_queues/wire.h. */
