@@ -939,8 +939,8 @@ static void logins_and_removals_go_on_when_another_stream_has_filled_the_store(v
             sim_client_put(c, slice_make(reading, sizeof reading));
         sim_server_run(servers[0], SECOND);
         crash();
-        for (char id = 'a'; id < 'k'; id++)
-            c = log_in(0, id, false);
+        for (int id = 'a'; id < 'k'; id++)
+            c = log_in(0, (char)id, false);
         sim_client_put(c, SLICE_LIT("\x31\3\0\1t\x31\4\0\1ux"));
         CU_ASSERT_TRUE(api_says("$JS.API.STREAM.INFO.$MQTT_rmsgs", "", "\"messages\":0,"));
         end();
@@ -1021,8 +1021,8 @@ static void copies_of_the_values_of_a_hub_give_way_to_the_site(void)
     add_server("", "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 200K, domain: site }\n" LINK);
     struct sim_client *hub = log_in(0, 'p', false), *site = log_in(1, 'p', false), *c = log_in(1, 'c', false);
     sim_server_run(servers[0], 5 * SECOND);
-    for (char topic = 'a'; topic <= 'z'; topic++)
-        publish(hub, (struct codec_mqtt_publish){.topic = slice_make(&topic, 1), .qos = 1, .retain = true},
+    for (const char *topic = "abcdefghijklmnopqrstuvwxyz"; *topic != '\0'; topic++)
+        publish(hub, (struct codec_mqtt_publish){.topic = slice_make(topic, 1), .qos = 1, .retain = true},
                 'x', 10000);
     NEED(exchange(site, SLICE_LIT("\x82\6\0\1\0\1z\0"), SLICE_LIT("\x90")));
     NEED(exchange(c, SLICE_LIT("\x82\6\0\1\0\1#\0"), SLICE_LIT("\x90")));
