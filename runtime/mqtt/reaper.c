@@ -19,7 +19,7 @@
 #define SWEEP_MAX  (3600 * MQTT_SECOND)
 #define BUSY_DELAY (MQTT_SECOND / 10)
 
-enum { BUSY_MAX = 128, RANGES_MAX = 64, PEERS_MAX = 1024 };
+enum { BUSY_MAX = 128, BUSY_WILLS_MAX = 2048, RANGES_MAX = 128, PEERS_MAX = 1024 };
 
 /* What this server knows better than the record about the will of a closed connection: that it is published
  * or withdrawn, or a will that is due, does not fit into the record, or is to be published at a shutdown. */
@@ -36,6 +36,7 @@ struct watch {
     struct mqtt_reaper *reaper;
     struct net_timer timer;
     struct will_note note;
+    bool has_will;       /* as the scan has seen it */
     bool reading, again; /* again: the record has changed during the read */
     char hash[MQTT_HASH + 1];
 };
@@ -286,7 +287,8 @@ static void inspect(void *ctx)
     w->again = w->reading;
     if (w->reading)
         return;
-    if (w->note.will == NULL && r->busy + atomic_load(&r->account->reaping) >= BUSY_MAX) {
+    if (w->note.will == NULL &&
+        r->busy + atomic_load(&r->account->reaping) >= (w->has_will ? BUSY_WILLS_MAX : BUSY_MAX)) {
         schedule(w, BUSY_DELAY + (int64_t)(w->link.link.hash % (uint64_t)MQTT_SECOND));
         return;
     }
@@ -326,8 +328,10 @@ static void consider(struct mqtt_reaper *r, struct mqtt_js_response *answer)
     int64_t delay = id == NULL || record->subject.len < MQTT_HASH ? NEVER : due_in(r, &lifecycle);
     struct watch *w =
         delay == NEVER ? NULL : watch_of(r, slice_from(record->subject, record->subject.len - MQTT_HASH));
-    if (w != NULL)
+    if (w != NULL) {
+        w->has_will = lifecycle.has_will;
         schedule(w, delay);
+    }
     free(id);
 }
 
