@@ -78,10 +78,11 @@ bool opt_read_dead_letter_subjects(struct opt_reader *r, void *into, const struc
     items[n++] = SLICE_EMPTY;
     for (const struct cfg_entry *a = accounts->first; a != NULL && opt_list(r, a->value, &list);
          a = a->next) {
-        items[n++] = a->key;
+        slice account = arena_printf(r->arena, "%.*s", OPT_S(a->key)); /* The options outlive the tree. */
+        items[n++] = account;
         items[n++] = SLICE_EMPTY;
         for (size_t i = 0; i < list->count; i++, n += 2) {
-            items[n] = a->key;
+            items[n] = account;
             if (!opt_string(r, list->items[i], &items[n + 1]))
                 return false;
             if (!codec_subject_is_valid(items[n + 1]))
@@ -246,7 +247,7 @@ const char *opt_open_guard(const struct options *o, size_t i)
         {!h->require_callout_permissions && o->callout != NULL && o->has_default_permissions,
          "default_permissions do not apply to the users of the auth callout: set "
          "hardening.require_callout_permissions"},
-        {!h->hide_bearer_jwts && jwts && (mqtt || o->websocket.l.port != 0),
+        {!h->hide_bearer_jwts && jwts,
          "events, and services that are imported with `share`, get the bearer JWTs of clients: set "
          "hardening.hide_bearer_jwts"},
         {!h->confine_leaf_mqtt && mqtt && o->leafnodes.port != 0 &&
