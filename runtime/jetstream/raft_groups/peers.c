@@ -149,6 +149,11 @@ static bool same_domain(const struct peer_table *b, slice domain)
     return domain.len == 0 || ours.len == 0 || slice_eq(domain, ours);
 }
 
+static bool is_older_server(const struct js_peer *p)
+{
+    return p->selectable && !p->reports_absence;
+}
+
 static void on_stats(struct peer_table *b, const struct internal_msg *l)
 {
     struct peer_event *told = peer_event_read(l->data, false);
@@ -187,6 +192,12 @@ static void on_stats(struct peer_table *b, const struct internal_msg *l)
         peer_event_free(told);
         return;
     }
+    if (is_older_server(&peer) && !is_older_server(&before.peer))
+        log_wrn(b->cluster->options.log,
+                "JetStream peer \"%.*s\" is a Go server or an earlier midge. Until it is upgraded, do not "
+                "scale or move "
+                "streams, change volumes or add clusters: see docs/older-servers.md",
+                LOG_SLICE(peer.name));
     if (before.told != NULL)
         epoch_retire(&b->cluster->api_loop->reader, &before.told->dead, free_told);
     if (other_traffic)
