@@ -22,14 +22,12 @@ bool opt_set_tls(struct opt_reader *r, void *into, const struct cfg_entry *e)
 
 /* ---- authorization ---- */
 
-/* Whatever is no number counts as one second, as in Go. */
+/* A value that is neither a number nor a duration counts as one second, as in the Go server. */
 static bool set_timeout(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
-    const struct cfg_value *v = e->value;
-    (void)r;
-    ((struct opt_listener *)into)->auth_timeout_s = v->type == CFG_INTEGER ? (double)v->integer
-                                                    : v->type == CFG_FLOAT ? v->number
-                                                                           : 1;
+    double *seconds = &((struct opt_listener *)into)->auth_timeout_s;
+    if (opt_seconds(r, e->value, seconds) != NULL)
+        *seconds = 1;
     return true;
 }
 
@@ -42,8 +40,7 @@ static const struct opt_key login_keys[] = {
     OPT_KEY("token", OPT_FIELD(OPT_SECRET, token), OPT_NONE, OPT_AS_PARENT,
             "The single token for this listener."),
     OPT_KEY("timeout", OPT_SET("seconds", set_timeout), OPT_UNSET("the server's"), OPT_AS_PARENT,
-            "Time in which a connection must authenticate. Write a number: `websocket` and `mqtt` take "
-            "anything else as 1."),
+            "Time in which a connection must authenticate."),
 };
 #undef OPT_OWNER
 const struct opt_block opt_login_block = {OPT_KEYS("Listener credentials", login_keys),

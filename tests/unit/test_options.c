@@ -426,6 +426,14 @@ static void test_digest(void)
     done(&l);
 }
 
+static void test_listener_timeout(void)
+{
+    struct loaded l = load_text(
+        "mqtt { authorization { timeout: \"5s\" } }\nwebsocket { authorization { timeout: soon } }");
+    CU_ASSERT(l.o->mqtt.l.auth_timeout_s == 5 && l.o->websocket.l.auth_timeout_s == 1);
+    done(&l);
+}
+
 static const struct user_config *user(const struct options *o, const char *name)
 {
     for (size_t i = 0; i < o->user_count; i++)
@@ -714,16 +722,37 @@ static void test_compression(void)
 }
 
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_compression),   UNIT_TEST(test_general),   UNIT_TEST(test_listen),
-    UNIT_TEST(test_limits),        UNIT_TEST(test_durations), UNIT_TEST(test_authorization),
-    UNIT_TEST(test_permissions),   UNIT_TEST(test_accounts),  UNIT_TEST(test_sharing),
-    UNIT_TEST(test_tls),           UNIT_TEST(test_ocsp),      UNIT_TEST(test_blocks),
-    UNIT_TEST(test_report_layout), UNIT_TEST(test_advice),    UNIT_TEST(test_saved_by_windows),
-    UNIT_TEST(test_operators),     UNIT_TEST(test_migration), UNIT_TEST(test_defaults),
-    UNIT_TEST(test_server_values), UNIT_TEST(test_digest),    UNIT_TEST(test_users),
-    UNIT_TEST(test_tls_values),    UNIT_TEST(test_flags_win), UNIT_TEST(test_checks),
-    UNIT_TEST(test_routes),        UNIT_TEST(test_plaintext), UNIT_TEST(test_prefix_and_to),
-    UNIT_TEST(test_identity),      UNIT_TEST(test_tokens),    UNIT_TEST(test_rare_keys),
+    UNIT_TEST(test_listener_timeout),
+    UNIT_TEST(test_compression),
+    UNIT_TEST(test_general),
+    UNIT_TEST(test_listen),
+    UNIT_TEST(test_limits),
+    UNIT_TEST(test_durations),
+    UNIT_TEST(test_authorization),
+    UNIT_TEST(test_permissions),
+    UNIT_TEST(test_accounts),
+    UNIT_TEST(test_sharing),
+    UNIT_TEST(test_tls),
+    UNIT_TEST(test_ocsp),
+    UNIT_TEST(test_blocks),
+    UNIT_TEST(test_report_layout),
+    UNIT_TEST(test_advice),
+    UNIT_TEST(test_saved_by_windows),
+    UNIT_TEST(test_operators),
+    UNIT_TEST(test_migration),
+    UNIT_TEST(test_defaults),
+    UNIT_TEST(test_server_values),
+    UNIT_TEST(test_digest),
+    UNIT_TEST(test_users),
+    UNIT_TEST(test_tls_values),
+    UNIT_TEST(test_flags_win),
+    UNIT_TEST(test_checks),
+    UNIT_TEST(test_routes),
+    UNIT_TEST(test_plaintext),
+    UNIT_TEST(test_prefix_and_to),
+    UNIT_TEST(test_identity),
+    UNIT_TEST(test_tokens),
+    UNIT_TEST(test_rare_keys),
 };
 
 int main(int argc, char **argv)
