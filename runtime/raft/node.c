@@ -466,6 +466,8 @@ enum raft_rc raft_node_event(struct raft_node *n, const struct raft_event *e, ui
     n->now = e->now;
     if (e->type == RAFT_EV_NETWORK)
         n->online = e->on;
+    if (e->type == RAFT_EV_RECEIPTS) /* The setting outlasts a reopening. */
+        n->config.raft.sends_receipts = e->on;
     if (n->later.failed)
         settle(n);
     if (n->later.failed)

@@ -295,6 +295,9 @@ static enum raft_rc dispatch(struct raft *r, const struct raft_event *e, struct 
     case RAFT_EV_RESOURCES:
         r->no_resources = e->on;
         return RAFT_OK;
+    case RAFT_EV_RECEIPTS:
+        r->cfg.sends_receipts = e->on;
+        return RAFT_OK;
     case RAFT_EV_HEARTBEAT:
         if (r->role != RAFT_LEADER)
             return RAFT_NOT_LEADER;
@@ -484,7 +487,7 @@ const char *raft_note_name(enum raft_note note)
         "leader",        "not leader",  "lost quorum", "catchup",  "caught up", "observed",
         "want snapshot", "need repair", "removed",     "closed",   "members",   "overrun",
         "two leaders",   "higher term", "bad catchup", "forgot",   "rescue",    "leader lost",
-        "group exists",  "waiting",     "reopened",    "diverged",
+        "group exists",  "waiting",     "reopened",    "diverged", "written",
     };
-    return (unsigned)note <= RAFT_NOTE_DIVERGED ? name[note] : "?";
+    return (unsigned)note <= RAFT_NOTE_WRITTEN ? name[note] : "?";
 }

@@ -59,6 +59,7 @@
 #define RAFT_RESUME_BYTES      (UINT64_C(128) << 20)
 #define RAFT_PEERS_MAX         1024u /* members of a group */
 #define RAFT_HELD_MAX          65536u /* messages that wait for the disk; more are dropped (the peer asks again) */
+#define RAFT_WRITTEN_MAX       128u /* uncommitted indexes above which there is no RAFT_NOTE_WRITTEN */
 #define RAFT_INBOX_LEN         8
 #define RAFT_APPEND_MAX        ((32u << 20) - 64) /* bytes of an append entry: a record of the log has 32 MiB */
 #define RAFT_DATA_MAX          (31u << 20) /* bytes of an entry: with a batch before it it still fits */
@@ -177,6 +178,7 @@ struct raft_append_response {
     uint64_t term, index;
     raft_id peer;
     bool success;
+    bool receipt; /* without `success`: the entry is written, but not durable yet (receipts.c) */
 };
 
 enum raft_msg_type {
@@ -233,6 +235,7 @@ enum raft_event_type {
     RAFT_EV_OBSERVER,            /* on */
     RAFT_EV_LEARNER,             /* on */
     RAFT_EV_RESOURCES,           /* on: the store's limits are exceeded */
+    RAFT_EV_RECEIPTS,            /* on: replaces raft_config.sends_receipts */
     RAFT_EV_HEARTBEAT,           /* the upper layer wants one sent */
     RAFT_EV_CAMPAIGN,            /* the upper layer wants us to run soon: the preferred first leader */
     RAFT_EV_RESUBSCRIBE,         /* the traffic moves to another account */
@@ -301,6 +304,7 @@ enum raft_note {
     RAFT_NOTE_REOPENED,      /* from the node, after RAFT_NOTE_CLOSED: the files can be written again */
     RAFT_NOTE_DIVERGED,      /* the leader lacks entries that we have committed; repeated until our log is
                                 discarded */
+    RAFT_NOTE_WRITTEN,       /* a quorum has written this leader's whole log; a crash can still undo that */
 };
 
 struct raft_effect {
@@ -333,6 +337,7 @@ struct raft_config {
     bool learner;          /* stores, but is no member yet */
     bool preferred;        /* chosen first leader: campaigns after 50 ms */
     bool volatile_log;     /* the log lives in memory: nothing is promised beyond a restart */
+    bool sends_receipts;   /* a follower reports each entry before its fsync, too; see receipts.c */
     uint64_t restart_term; /* the Unix time in ms, or 0; see rollback.c */
     /* 0, or under a memory limit the bytes that replace RAFT_CATCHUP_WINDOW. A follower then reports only
      * durable progress, because it keeps the rest in memory. */

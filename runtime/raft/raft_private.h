@@ -12,6 +12,7 @@
  *     doubt.c              what a member may have forgotten
  *     roster.c             the members that a damaged log may no longer name
  *     rollback.c           a quorum that has gone back in time
+ *     receipts.c           entries that a quorum has written, before their fsync
  *     boot.c               no second first leader */
 #ifndef RAFT_RAFT_PRIVATE_H
 #define RAFT_RAFT_PRIVATE_H
@@ -56,6 +57,7 @@ struct raft_peer {
     raft_id id;
     int64_t heard;     /* 0: never */
     uint64_t match;    /* leader: our entries up to it are in its log, synced */
+    uint64_t written;  /* leader: the index of its last receipt in this term */
     uint64_t reported; /* leader: the last index that it told */
     uint64_t mark;     /* leader: what it must reach to be caught up */
     bool told;         /* leader: the upper layer knows of this non-member */
@@ -396,5 +398,11 @@ static inline int64_t raft_beat_before(int64_t at)
 {
     return at - at % RAFT_BEAT;
 }
+
+/* ---- receipts.c ---- */
+/* Reports to the leader that the entry at `index` is written, if this member sends receipts. */
+void raft_send_receipt(struct raft *r, struct raft_addr leader, uint64_t index);
+/* Records a follower's receipt, and emits RAFT_NOTE_WRITTEN if a quorum has the whole log. */
+void raft_recv_receipt(struct raft *r, const struct raft_append_response *receipt);
 
 #endif

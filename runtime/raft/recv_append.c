@@ -338,6 +338,8 @@ void raft_recv_append(struct raft *r, const struct raft_append *ae, struct raft_
     if (live && ae->count == 0 && r->commit > committed && r->acknowledged.term == r->term &&
         r->acknowledged.index == matched)
         return;
+    if (live && ae->count > 0)
+        raft_send_receipt(r, reply, matched);
     if (live)
         respond(r, reply, raft_map_term(&r->log, matched), matched, true);
     else

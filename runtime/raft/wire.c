@@ -7,6 +7,9 @@
 
 /* A flag of vote responses that only midge sends and reads, in reply to a request to clear a vote. */
 #define VOTE_CLEARED 0x80
+/* The value of `success` in a receipt. Other servers read a refusal without a reply subject, and ignore it.
+ */
+#define RECEIPT 2
 /* Another such flag; see raft_vote_response. */
 #define VOTE_BOUNDED 0x40
 
@@ -119,7 +122,8 @@ static bool decode_response(slice body, struct raft_msg *out)
     out->append_response = (struct raft_append_response){.term = e.append_response.term,
                                                          .index = e.append_response.index,
                                                          .peer = id_of(e.append_response.peer),
-                                                         .success = e.append_response.success == 1};
+                                                         .success = e.append_response.success == 1,
+                                                         .receipt = e.append_response.success == RECEIPT};
     return true;
 }
 
@@ -200,7 +204,7 @@ size_t raft_wire_encode(const struct raft_msg *m, uint8_t *out, size_t cap)
         e.append_response.term = m->append_response.term;
         e.append_response.index = m->append_response.index;
         memcpy(e.append_response.peer, &m->append_response.peer, CODEC_RAFT_ID_LEN);
-        e.append_response.success = m->append_response.success;
+        e.append_response.success = m->append_response.receipt ? RECEIPT : m->append_response.success;
         break;
     case RAFT_MSG_PROPOSAL:
         e.kind = CODEC_RAFT_PROPOSAL;

@@ -36,6 +36,8 @@ static void on_snapshot(void *ctx, uint64_t index, slice data)
 static void on_note(void *ctx, const struct raft_effect *f)
 {
     struct group_consumer *c = ctx;
+    if (f->note == RAFT_NOTE_WRITTEN)
+        consumer_group_written(c->group);
     if (f->note == RAFT_NOTE_LEADER || f->note == RAFT_NOTE_NOT_LEADER)
         consumer_group_on_leader_change(c->group, f->note == RAFT_NOTE_LEADER, f->term);
 }
@@ -240,6 +242,7 @@ static void open_node(struct group_consumer *c)
         .raft = {.id = ids[s->number],
                  .seed = rng_next(sched_rng(s->w->s, RNG_SERVER)),
                  .managed = true,
+                 .sends_receipts = c->number == GROUP_EARLY,
                  .initializing = s->lives == 1},
         .boot = {.size = GROUP_SERVERS, .count = GROUP_SERVERS, .ids = ids},
         .host = &host,
@@ -291,6 +294,9 @@ void group_consumers_end(struct group_server *s, bool rest)
 {
     for (unsigned i = 0; i < s->w->consumer_count; i++) {
         struct group_consumer *c = &s->consumers[i];
+        if (i == GROUP_EARLY && c->sync_set &&
+            s->w->unsynced_end_count < sizeof s->w->unsynced_ends / sizeof(int64_t))
+            s->w->unsynced_ends[s->w->unsynced_end_count++] = sched_now(s->w->s);
         consumer_group_leave(c->group);
         if (rest)
             consumer_group_save_at_shutdown(c->group, now_of(c));

@@ -24,6 +24,7 @@ struct group_readers {
     struct reader list[READERS];
     uint8_t asked[SEQUENCES], done[SEQUENCES]; /* bits of the consumers */
     uint32_t numbers[GROUP_CONSUMERS][DELIVERIES];
+    int64_t delivered_at[DELIVERIES]; /* by GROUP_EARLY */
 };
 
 /* Whoever believes to lead it. */
@@ -83,6 +84,17 @@ static void reader_turn(void *ctx)
 
 /* ---- what they are told ---- */
 
+/* docs/durability.md lets a crash undo the deliveries of about the last 100 ms. A receipt may also outlive
+ * its sender. */
+static bool may_be_lost(const struct group_world *w, int64_t delivered_at)
+{
+    for (size_t i = 0; i < w->unsynced_end_count; i++) {
+        if (llabs(w->unsynced_ends[i] - delivered_at) <= 100 * MS)
+            return true;
+    }
+    return false;
+}
+
 void group_readers_delivered(struct group_readers *a, unsigned consumer, const struct consumer_message *m)
 {
     uint64_t count, seq, number;
@@ -96,10 +108,13 @@ void group_readers_delivered(struct group_readers *a, unsigned consumer, const s
         return;
     group_trace(a->w, NULL, "consumer %u delivers %" PRIu64 " as %" PRIu64 ", time %" PRIu64, consumer, seq,
                 number, count);
-    if (a->numbers[consumer][number] != 0)
+    if (a->numbers[consumer][number] != 0 &&
+        !(consumer == GROUP_EARLY && may_be_lost(a->w, a->delivered_at[number])))
         group_violation(a->w, "delivery %" PRIu64 " of consumer %u was message %u and is %" PRIu64, number,
                         consumer, a->numbers[consumer][number], seq);
     a->numbers[consumer][number] = (uint32_t)seq;
+    if (consumer == GROUP_EARLY)
+        a->delivered_at[number] = sched_now(a->w->s);
     if (a->done[seq] & 1u << consumer)
         group_violation(a->w, "message %" PRIu64 " was acknowledged and comes again to consumer %u", seq,
                         consumer);

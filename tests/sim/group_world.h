@@ -17,6 +17,7 @@
 
 #define GROUP_SERVERS   3
 #define GROUP_CONSUMERS 2
+#define GROUP_EARLY     1 /* the consumer that delivers before the fsync */
 #define GROUP_SUBJECTS  64
 #define MS              INT64_C(1000000)
 #define SECOND          (1000 * MS)
@@ -71,6 +72,9 @@ struct group_world {
     struct group_server servers[GROUP_SERVERS];
     struct group_result *result;
     FILE *trace;
+    /* When a server has ended with unsynced entries of GROUP_EARLY. */
+    int64_t unsynced_ends[64];
+    size_t unsynced_end_count;
     bool over;
     double loss;
     int64_t delay;               /* the longest delay between servers, in ns */

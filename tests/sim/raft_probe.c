@@ -228,8 +228,9 @@ enum raft_rc probe_propose(struct probe *p, size_t bytes)
 void probe_response(struct probe *p, char from, uint64_t term, uint64_t index, bool success,
                     struct raft_addr reply)
 {
-    struct raft_msg m = {.type = RAFT_MSG_APPEND_RESPONSE,
-                         .append_response = {term, index, probe_id(from), success}};
+    struct raft_msg m = {
+        .type = RAFT_MSG_APPEND_RESPONSE,
+        .append_response = {.term = term, .index = index, .peer = probe_id(from), .success = success}};
     message(p, p->appends, reply, &m);
 }
 

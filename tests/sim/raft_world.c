@@ -380,6 +380,7 @@ void node_start(struct sim_node *n)
                  .seed = rng_next(sched_rng(w->s, RNG_SERVER)),
                  .managed = w->plan->managed,
                  .catchup_window = w->plan->seed % 5 == 4 ? 65536 : 0,
+                 .sends_receipts = w->plan->seed % 7 == 6,
                  .initializing = brand_new,
                  .learner = n->learner_start,
                  .preferred = brand_new && n->number == 0,

@@ -45,7 +45,7 @@ static const struct step {
      "\"num_pending\":3",
      {1, 4},
      12},
-    {"fetch", CONSUMER("MSG.NEXT"), "1", "$JS.ACK.", NULL, NULL, {0, 1}, 2},
+    {"fetch", CONSUMER("MSG.NEXT"), "1", "$JS.ACK.", NULL, NULL, {0, 0}, 2},
     {"confirmed ack",
      NULL,
      "+ACK",
@@ -391,8 +391,91 @@ static unsigned fsyncs_of_a_job(unsigned servers, const char *jetstream)
 static void job_fsyncs(void)
 {
     CU_ASSERT_EQUAL(fsyncs_of_a_job(1, ""), 2);
-    CU_ASSERT_EQUAL(fsyncs_of_a_job(3, ""), 3);
+    CU_ASSERT_EQUAL(fsyncs_of_a_job(3, ""), 2);
     CU_ASSERT_EQUAL(fsyncs_of_a_job(1, "sync_interval: \"2m\""), 0);
+}
+
+/* ---- deliveries before the fsync ---- */
+
+/* Opens three servers with a work queue of three jobs, whose consumer the first server leads. */
+static void open_queue(struct run *r, const char *consumer)
+{
+    rig_open(&r->rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_create(&r->rig, 0, "\"num_replicas\":3,\"retention\":\"workqueue\""));
+    CU_ASSERT_FATAL(ask(r, CONSUMER("CREATE"), consumer, "num_pending") &&
+                    rig_lead_consumer(&r->rig, 0, "C"));
+    CU_ASSERT_FATAL(rig_publish(&r->rig, 0, 1, 3, 1, 20));
+    rig_run(&r->rig, RIG_SECOND);
+}
+
+static bool replies_soon(struct run *r, const char *subject, const char *body)
+{
+    struct sim_client *c = rig_client(&r->rig, 0, false);
+    unsigned n = ++r->rig.requests;
+    sim_client_send(c, "SUB _B.%u 2\r\nPUB %s _B.%u %zu\r\n%s\r\n", n, subject, n, strlen(body), body);
+    return sim_run_until(sim_server_world(r->rig.servers[0]), has_reply, c, 200 * RIG_MS);
+}
+
+static bool delivers_without_fsync(struct run *r)
+{
+    rig_run(&r->rig, RIG_SECOND);
+    hold_storage(r, true);
+    bool delivered = replies_soon(r, CONSUMER("MSG.NEXT"), "1");
+    hold_storage(r, false);
+    return delivered;
+}
+
+static void a_crash_repeats_an_unsynced_delivery(void)
+{
+    static struct run r;
+    open_queue(&r, DURABLE(""));
+    CU_ASSERT(ask(&r, CONSUMER("MSG.NEXT"), "1", "message-1-") && ask(&r, NULL, "+ACK", "MSG _B."));
+    hold_storage(&r, true);
+    CU_ASSERT(ask(&r, CONSUMER("MSG.NEXT"), "1", "message-2-"));
+    CU_ASSERT(!replies_soon(&r, r.ack, "+ACK"));
+    crash(&r, SIM_END_POWER);
+    CU_ASSERT(rig_await(&r.rig, 0, CONSUMER("INFO"), "", "\"num_pending\":2") &&
+              rig_lead_consumer(&r.rig, 0, "C"));
+    CU_ASSERT(ask(&r, CONSUMER("MSG.NEXT"), "1", "message-2-"));
+    rig_close(&r.rig);
+}
+
+static void the_next_leader_knows_an_unsynced_delivery(void)
+{
+    static struct run r;
+    open_queue(&r, DURABLE(""));
+    hold_storage(&r, true);
+    CU_ASSERT(ask(&r, CONSUMER("MSG.NEXT"), "1", "message-1-"));
+    rig_kill(&r.rig, 0);
+    for (unsigned i = 1; i < 3; i++)
+        sim_server_stall(r.rig.servers[i], SIM_STALL_NONE);
+    CU_ASSERT(rig_await(&r.rig, 1, CONSUMER("INFO"), "", "\"num_ack_pending\":1,"));
+    rig_close(&r.rig);
+}
+
+static void a_leader_without_a_quorum_delivers_nothing(void)
+{
+    static struct run r;
+    open_queue(&r, DURABLE(""));
+    rig_stall(&r.rig, 0, 1, true);
+    CU_ASSERT(delivers_without_fsync(&r));
+    rig_stall(&r.rig, 0, 2, true);
+    CU_ASSERT(!replies_soon(&r, CONSUMER("MSG.NEXT"), "1"));
+    rig_close(&r.rig);
+}
+
+static void counted_and_ordered_deliveries_wait_for_the_fsync(void)
+{
+    static const char *const strict[] = {DURABLE(",\"max_deliver\":3"),
+                                         DURABLE(",\"metadata\":{\"midge.order_by\":\"subject\"}")};
+    static struct run r;
+    for (size_t i = 0; i < sizeof strict / sizeof strict[0]; i++) {
+        open_queue(&r, strict[i]);
+        CU_ASSERT(!delivers_without_fsync(&r));
+        CU_ASSERT(ask(&r, CONSUMER("CREATE"), DURABLE(""), "num_pending") && delivers_without_fsync(&r));
+        CU_ASSERT(ask(&r, CONSUMER("CREATE"), strict[0], "num_pending") && !delivers_without_fsync(&r));
+        rig_close(&r.rig);
+    }
 }
 
 /* ---- who waits ---- */
@@ -610,6 +693,10 @@ static const struct unit_test tests[] = {
     UNIT_TEST(r1_fsyncs),
     UNIT_TEST(r3_fsyncs),
     UNIT_TEST(job_fsyncs),
+    UNIT_TEST(a_crash_repeats_an_unsynced_delivery),
+    UNIT_TEST(the_next_leader_knows_an_unsynced_delivery),
+    UNIT_TEST(a_leader_without_a_quorum_delivers_nothing),
+    UNIT_TEST(counted_and_ordered_deliveries_wait_for_the_fsync),
     UNIT_TEST(new_and_dropped_blocks_hold_up_no_loop),
     UNIT_TEST(a_bulk_publisher_holds_up_no_loop),
     UNIT_TEST(waiting_publishes_resume_after_a_failed_write),

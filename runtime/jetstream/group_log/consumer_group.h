@@ -7,7 +7,7 @@
  * in-memory copy of the state that is ahead of the log. The group holds that consumer's deliveries and
  * replies until all earlier decisions are committed, so a change of leader loses only what no client has
  * seen. With ack policy none or with flow control, deliveries are not held (docs/spec/jetstream-cluster.md
- * 6).
+ * 6). With consumer_group_written they are held only until a quorum has written those decisions.
  *
  * The owner uses a group as follows:
  *   - It calls consumer_group_new, and opens the Raft group (js_group_open) with callbacks that call
@@ -85,6 +85,9 @@ void consumer_group_committed(struct consumer_group *, uint64_t index, const str
 void consumer_group_state(struct consumer_group *, uint64_t index, slice snapshot);
 /* Records that this replica has become the leader in `term` (`we`), or is not the leader. */
 void consumer_group_on_leader_change(struct consumer_group *, bool we, uint64_t term);
+/* Takes RAFT_NOTE_WRITTEN: the deliveries and statuses of all proposed entries need not wait for their
+ * commit. The owner calls it only for a consumer whose deliveries a crash may undo. */
+void consumer_group_written(struct consumer_group *);
 /* Returns the role and its terms. The pointer is valid as long as the group. */
 const struct group_lead *consumer_group_lead(const struct consumer_group *);
 

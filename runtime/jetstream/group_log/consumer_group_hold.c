@@ -199,10 +199,26 @@ static bool tell(struct consumer_group *g, const struct held *h, int64_t now)
     return true;
 }
 
+void consumer_group_written(struct consumer_group *g)
+{
+    if (!group_leads(g) || group_lead_is_lost(&g->lead))
+        return;
+    g->written = g->decided - g->out_count;
+    if (g->held != NULL)
+        g->sink.wake(g->sink.ctx);
+}
+
+/* A status has a header. The reply to an ack has none, and confirms that the ack is durable. */
+static bool is_due(const struct consumer_group *g, const struct held *h)
+{
+    bool confirms_nothing = h->kind == HELD_MESSAGE || (h->kind == HELD_ANSWER && h->hdr > 0);
+    return h->mark <= g->committed || (confirms_nothing && h->mark <= g->written);
+}
+
 void consumer_group_release(struct consumer_group *g, int64_t now)
 {
     g->behind = false;
-    while (g->held != NULL && g->held->mark <= g->committed && !g->behind) {
+    while (g->held != NULL && is_due(g, g->held) && !g->behind) {
         g->behind = !tell(g, g->held, now);
         if (!g->behind)
             drop_held(g);
@@ -222,6 +238,7 @@ void consumer_group_forget(struct consumer_group *g)
     }
     g->out.len = 0;
     g->out_count = 0;
+    g->written = 0;
     g->full = g->behind = false;
 }
 

@@ -45,6 +45,7 @@ struct consumer_group {
     const struct consumer_sink *real;
     void *real_ctx;
     uint64_t decided, committed; /* counts of entries since this replica became the leader */
+    uint64_t written;            /* how many of those a quorum has written, as far as it was reported */
     struct byte_buf out;         /* this turn's proposals, each after a u32 length */
     size_t out_count;
     struct held *held, *last_held;

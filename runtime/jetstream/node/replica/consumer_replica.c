@@ -149,9 +149,28 @@ static void on_state(void *ctx, uint64_t index, slice data)
     consumer_group_state(((struct consumer_replica *)ctx)->engine, index, data);
 }
 
+/* Returns true for a pull consumer to which a forgotten delivery means only a redelivery. A limit on
+ * deliveries, ordering by key, dead letters, a mirror or source, and an MQTT session rely on the record of
+ * each one. */
+static bool delivers_before_fsync(const struct consumer_replica *r)
+{
+    const struct consumer_config *c = &r->config;
+    return c->deliver_subject.len == 0 && c->ack_policy == CONSUMER_ACK_EXPLICIT && c->max_deliver <= 0 &&
+           !consumer_needs_midge(c) && !consumer_is_copier(c) &&
+           !slice_starts(slice_str(r->member.stream->name), SLICE_LIT("$MQTT_"));
+}
+
+static void configure_receipts(const struct consumer_replica *r)
+{
+    js_group_event(r->member.group,
+                   (struct raft_event){.type = RAFT_EV_RECEIPTS, .on = delivers_before_fsync(r)});
+}
+
 static void on_note(void *ctx, const struct raft_effect *note)
 {
     struct consumer_replica *r = ctx;
+    if (note->note == RAFT_NOTE_WRITTEN && delivers_before_fsync(r))
+        consumer_group_written(r->engine);
     if (note->note == RAFT_NOTE_LEADER || note->note == RAFT_NOTE_NOT_LEADER) {
         r->wait = (struct config_wait){0};
         consumer_group_on_leader_change(r->engine, note->note == RAFT_NOTE_LEADER, note->term);
@@ -325,6 +344,7 @@ bool consumer_replica_open(struct hosted_stream *h, slice name, const struct con
         return false;
     }
     set_state(r, CONSUMER_REPLICA_JOINED);
+    configure_receipts(r);
     r->stored_index = js_group_state(r->member.group).pindex;
     r->next = h->consumer_replicas;
     h->consumer_replicas = r;
@@ -356,6 +376,7 @@ static bool change(struct consumer_replica *r, const struct consumer_config *con
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     consumer_config_free(&r->config);
     r->config = copy;
+    configure_receipts(r);
     consumer_replica_stream_updated(r);
     return consumer_instance_save_config(&r->instance, r->member.stream, slice_str(r->name), config,
                                          r->created, why) &&
