@@ -46,6 +46,8 @@ static uint64_t take_unit(slice *s)
     } units[] = {{"ns", 1},       {"us", 1000},      {"\xc2\xb5s", 1000}, {"\xce\xbcs", 1000},
                  {"ms", 1000000}, {"s", 1000000000}, {"m", 60000000000},  {"h", 3600000000000}};
     for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
+        if (s->len == 0 || s->ptr[0] != (uint8_t)units[i].name[0])
+            continue;
         slice name = slice_str(units[i].name);
         if (!slice_starts(*s, name))
             continue;
@@ -81,7 +83,9 @@ static bool duration_seconds(slice s, int64_t *out)
         uint64_t unit = take_unit(&s);
         if (!digits || unit == 0 || whole > (uint64_t)INT64_MAX / unit)
             return false;
-        uint64_t add = whole * unit + (uint64_t)((long double)part * (long double)unit / (long double)scale);
+        uint64_t add = whole * unit;
+        if (part > 0)
+            add += (uint64_t)((long double)part * (long double)unit / (long double)scale);
         if (add > (uint64_t)INT64_MAX - total)
             return false;
         total += add;

@@ -68,8 +68,8 @@ static enum store_rc let_go(struct expire_run *x, struct block *b, const struct 
     uint64_t seq = m->seq;
     x->left = turn_spent() < x->deadline ? x->left - 1 : 0;
     if (fs->limits.marker_ttl_ns <= 0)
-        return fs_remove_message(
-            fs, b, seq, why == STORE_EXPIRED_AGE && seq == fs->first ? REMOVAL_FRONT : REMOVAL_TOMBSTONE);
+        return fs_remove_loaded(
+            fs, b, m, why == STORE_EXPIRED_AGE && seq == fs->first ? REMOVAL_FRONT : REMOVAL_TOMBSTONE);
     bool repeated = is_handed_up(fs, seq), last;
     struct seqmap_entry *handed = seqmap_put(&fs->handed_up, seq);
     if (handed == NULL)

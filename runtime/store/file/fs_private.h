@@ -694,6 +694,8 @@ enum removal {
 };
 /* Removes a live message of a block: counts, indexes, block bounds, tombstone, hook. */
 enum store_rc fs_remove_message(struct file_store *, struct block *, uint64_t seq, enum removal);
+/* Does the same with the message that block_message has just returned. */
+enum store_rc fs_remove_loaded(struct file_store *, struct block *, const struct store_msg *, enum removal);
 /* Removes a live message for its subject's limit without reading it. It is not the first of its block. */
 enum store_rc fs_remove_superseded(struct file_store *, struct block *, uint64_t seq, slice subject,
                                    uint64_t size);

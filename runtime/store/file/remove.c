@@ -338,29 +338,34 @@ static enum store_rc forget_message(struct file_store *fs, struct block *b, uint
     return STORE_OK;
 }
 
+enum store_rc fs_remove_loaded(struct file_store *fs, struct block *b, const struct store_msg *m,
+                               enum removal how)
+{
+    uint64_t seq = m->seq;
+    uint64_t size = record_size(m->subject.len, m->hdr.len, m->data.len);
+    uint8_t *subject = malloc(m->subject.len + 1); /* the image may be evicted when a block is created */
+    if (subject == NULL)
+        return STORE_NO_MEMORY;
+    memcpy(subject, m->subject.ptr, m->subject.len);
+    int64_t first_ts;
+    enum store_rc rc = first_ts_without(b, seq, &first_ts);
+    if (rc == STORE_OK)
+        rc = record_removal(fs, b, seq, m->ts, how);
+    if (rc == STORE_OK)
+        rc = forget_message(fs, b, seq, slice_make(subject, m->subject.len), size, first_ts);
+    free(subject);
+    if (rc == STORE_OK && how == REMOVAL_ERASE && !fs->encrypted)
+        rc = block_erase(b, seq);
+    return rc == STORE_OK ? fs_drop_if_useless(fs, b) : rc;
+}
+
 enum store_rc fs_remove_message(struct file_store *fs, struct block *b, uint64_t seq, enum removal how)
 {
     struct store_msg m;
     enum store_rc rc = block_message(b, seq, &m);
     if (rc == STORE_NOT_FOUND)
         return fs_remove_lost(fs, seq);
-    if (rc != STORE_OK)
-        return rc;
-    uint64_t size = record_size(m.subject.len, m.hdr.len, m.data.len);
-    uint8_t *subject = malloc(m.subject.len + 1); /* the image may be evicted when a block is created */
-    if (subject == NULL)
-        return STORE_NO_MEMORY;
-    memcpy(subject, m.subject.ptr, m.subject.len);
-    int64_t first_ts;
-    rc = first_ts_without(b, seq, &first_ts);
-    if (rc == STORE_OK)
-        rc = record_removal(fs, b, seq, m.ts, how);
-    if (rc == STORE_OK)
-        rc = forget_message(fs, b, seq, slice_make(subject, m.subject.len), size, first_ts);
-    free(subject);
-    if (rc == STORE_OK && how == REMOVAL_ERASE && !fs->encrypted)
-        rc = block_erase(b, seq);
-    return rc == STORE_OK ? fs_drop_if_useless(fs, b) : rc;
+    return rc == STORE_OK ? fs_remove_loaded(fs, b, &m, how) : rc;
 }
 
 /* The tombstone has no timestamp. Only that of the stream's last sequence is ever needed. */
