@@ -135,6 +135,8 @@ bool codec_ack_reply_read(slice subject, struct codec_ack_reply *r)
     return read_reply(subject, r);
 }
 
+#define NUMBERS_MAX (5 * sizeof ".18446744073709551615")
+
 static void put_reply(struct sink *s, const struct codec_ack_reply *r)
 {
     sink_lit(s, "$JS.ACK.");
@@ -147,19 +149,23 @@ static void put_reply(struct sink *s, const struct codec_ack_reply *r)
     sink_put(s, r->stream);
     sink_byte(s, '.');
     sink_put(s, r->consumer);
+    /* The numbers are written from the end, which needs no count of their digits. */
     const uint64_t numbers[] = {r->delivered, r->stream_seq, r->consumer_seq, (uint64_t)r->timestamp,
                                 r->pending};
-    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
-        sink_byte(s, '.');
-        sink_number(s, numbers[i]);
+    uint8_t text[NUMBERS_MAX];
+    size_t at = sizeof text;
+    for (size_t i = sizeof(numbers) / sizeof(numbers[0]); i-- > 0;) {
+        at -= sink_digits_in(text, at, numbers[i]).len;
+        text[--at] = '.';
     }
+    sink_put(s, slice_make(text + at, sizeof text - at));
 }
 
 /* No subject of this account, stream and consumer is longer. */
 static size_t longest_reply(const struct codec_ack_reply *r)
 {
     return sizeof "$JS.ACK..." + r->domain.len + r->account_hash.len + r->stream.len + r->consumer.len +
-           5 * sizeof ".18446744073709551615";
+           NUMBERS_MAX;
 }
 
 size_t codec_ack_reply_encode(const struct codec_ack_reply *r, uint8_t *out, size_t cap)

@@ -167,7 +167,7 @@ static bool is_for_another(const struct consumer *c, const struct store_msg *m)
 enum found find_unseen(struct consumer *c, struct candidate *m, int64_t now)
 {
     enum found found = in_lasts(c) ? find_last(c, m, now) : find_new(c, m, now);
-    if (found != FOUND || !is_for_another(c, &m->msg))
+    if (found != FOUND || m->msg.hdr.len == 0 || !is_for_another(c, &m->msg))
         return found;
     uint64_t seq = m->msg.seq;
     pass(c, seq, now);

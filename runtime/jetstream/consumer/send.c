@@ -1,7 +1,7 @@
 /* Delivers one message: prepares it, passes it to the sink, and records the delivery if it was accepted. */
 #include "jetstream/consumer/consumer_private.h"
 
-#include <stdio.h>
+#include "codec/sink.h"
 
 #define RETRY (250 * MS) /* after a delivery that met nobody though somebody is there */
 
@@ -15,10 +15,10 @@ static bool may_deliver(const struct consumer *c, int64_t now)
 /* headers_only: the payload's length instead of the payload. */
 static bool strip(struct store_msg *m, struct header_room *room)
 {
-    char size[24];
-    int n = snprintf(size, sizeof size, "%zu", m->data.len);
+    uint8_t digits[20];
+    slice size = sink_digits(digits, m->data.len);
     m->data = SLICE_EMPTY;
-    return add_header(room, &m->hdr, SLICE_LIT("Nats-Msg-Size"), slice_make(size, (size_t)n));
+    return add_header(room, &m->hdr, SLICE_LIT("Nats-Msg-Size"), size);
 }
 
 static enum sent retry_later(struct consumer *c, int64_t now)
@@ -153,9 +153,11 @@ enum sent send_next(struct consumer *c, int64_t now)
         return SENT_WAIT;
     }
     uint8_t text[REPLY_MAX];
-    struct header_room room = {.large = NULL};
+    struct header_room room; /* An initializer would clear its buffer. */
+    room.large = NULL;
     struct store_msg msg = m.msg;
-    slice reply = ack_subject(c, &m, num_pending(c) - (m.counted && num_pending(c) > 0), text);
+    uint64_t pending = num_pending(c);
+    slice reply = ack_subject(c, &m, pending - (m.counted && pending > 0), text);
     if (!restore_headers(c, &msg) || (c->config.headers_only && !strip(&msg, &room)))
         return retry_later(c, now);
     size_t size = msg.subject.len + reply.len + msg.hdr.len + msg.data.len;
@@ -165,7 +167,8 @@ enum sent send_next(struct consumer *c, int64_t now)
         set_timer(c, TIMER_READY, at);
     else
         sent = is_push(c) ? push(c, &m, &msg, reply, now) : serve(c, &m, &msg, reply, &room, now);
-    free(room.large);
+    if (room.large != NULL) /* Even free(NULL) is a call into the allocator for each delivery. */
+        free(room.large);
     if (sent == SENT) {
         note_pace(c, &m.msg, size, now);
         release(c, m.msg.seq);

@@ -583,7 +583,7 @@ enum store_rc consumer_store_remark(struct consumer_store *c, const struct remar
 
 static void remove_remark(struct consumer_store *c, enum remark_kind kind, uint64_t seq)
 {
-    if (remarks_get(&c->state.remarks, kind, seq).a != 0)
+    if (c->state.remarks.by_kind != NULL && remarks_get(&c->state.remarks, kind, seq).a != 0)
         (void)consumer_store_remark(c, &(struct remark){.kind = kind, .key = seq}); /* cannot fail */
 }
 
