@@ -644,12 +644,8 @@ static bool accept_consumer(struct upstream *in, const struct answer *a, int64_t
     }
     if (in->check.step != CHECK_DONE) {
         (void)verify_note_clock(in, origin_time(a));
-        if (start_of(a) < in->seq || verify_without_message(in, now))
-            return true;
-        /* The foreign origin would keep every message for the consumer that this check has created. */
-        if (upstream_is_mirror(in) && takes_acks(a) && a->config.opt_start_seq == in->seq)
-            remove_consumer(in, in->all->config, in->shares_origin);
-        return false;
+        in->check.made_durable = takes_acks(a) && a->config.opt_start_seq == in->seq;
+        return start_of(a) < in->seq || verify_without_message(in, now);
     }
     if (upstream_has_other_identity(in) && !upstream_takes_any_origin(in)) {
         upstream_diverged(in, "is another stream", now);

@@ -48,10 +48,11 @@ struct last_copied {
 /* The progress of the verification of one attachment (verify.c). */
 struct origin_check {
     enum { CHECK_PROBE, CHECK_REREAD, CHECK_DONE } step;
-    bool probed;     /* the probe has passed */
-    bool descends;   /* see verify_ancestry */
-    uint64_t shared; /* the last sequence of the backup from which the origin was restored, or 0 */
-    bool adjoins;    /* the origin's first newer message is the one after the position */
+    bool made_durable; /* this check has created a durable consumer on the origin */
+    bool probed;       /* the probe has passed */
+    bool descends;     /* see verify_ancestry */
+    uint64_t shared;   /* the last sequence of the backup from which the origin was restored, or 0 */
+    bool adjoins;      /* the origin's first newer message is the one after the position */
     bool probe_timed_out;
 };
 

@@ -289,6 +289,8 @@ static void stop_mirror(struct upstream *in, const char *why, int64_t now)
             (int)s->account.len, (const char *)s->account.ptr, (int)s->config->name.len,
             (const char *)s->config->name.ptr, (int)in->config->name.len, (const char *)in->config->name.ptr,
             in->error.text, why, in->seq);
+    if (in->check.made_durable) /* The foreign origin would keep every message for it. */
+        upstream_remove_consumer(in, s->config);
     in->identity.len = known_identity(in).len;
     codec_out_put(&in->identity, STOPPED);
     in->unrecorded = true;
