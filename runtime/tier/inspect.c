@@ -29,12 +29,12 @@ static bool find_objects(struct tier_job *job)
 
 static void take_finding(struct tier *t, struct tier_segment *s, bool found)
 {
-    bool was_known = tier_can_repair(t, s);
+    bool is_news = !found && !s->lost;
     s->inspected_at = t->view.now;
     s->lost = !found;
-    if (was_known || !tier_can_repair(t, s))
+    t->changes += is_news;
+    if (!is_news || !tier_can_repair(t, s))
         return;
-    t->changes++;
     tier_log(t, 2, "has the sequences %llu to %llu only on its disks, because its tier has lost their object",
              (unsigned long long)s->first, (unsigned long long)s->last);
 }

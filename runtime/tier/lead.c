@@ -68,12 +68,18 @@ static void confirm(struct tier *t)
     tier_propose(t, &record);
 }
 
+/* Without its object, a stale segment would never learn that removals have taken all its messages. */
+static bool is_empty(struct tier *t, const struct tier_segment *s)
+{
+    return s->msgs == 0 || (s->lost && s->first > t->manifest.evicted && !tier_can_repair(t, s));
+}
+
 /* Drops the empty segments from a position on. */
 static void drop_from(struct tier *t, size_t from)
 {
     const struct manifest *m = &t->manifest;
     size_t to = from;
-    while (to < m->count && m->segments[to]->msgs == 0)
+    while (to < m->count && is_empty(t, m->segments[to]))
         to++;
     if (to == from || !tier_may_propose(t))
         return;
@@ -96,7 +102,8 @@ static bool is_disk_tight(struct tier *t)
            atomic_load(t->service->disk_used) - tier_service_cached(t->service) > limit - limit / 10;
 }
 
-/* Returns the position after the last segment that should leave the disks. */
+/* Returns the position after the last segment that should leave the disks. A stale one whose index cannot be
+ * read counts too, so that it is inspected. */
 static size_t end_of_excess(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
@@ -109,7 +116,7 @@ static size_t end_of_excess(struct tier *t)
             s->last <= m->evicted || (c->local_bytes >= 0 && bytes > (uint64_t)c->local_bytes) ||
             (c->local_age > 0 && tier_is_time(t, t->view.now + c->local_age - age_of(t, s->newest_ts))) ||
             (i == first && (c->local_bytes >= 0 || c->local_age > 0) && is_disk_tight(t));
-        if (!goes)
+        if (!goes && !(s->stale && t->troubles[TIER_READING].backoff.failures > 0))
             break;
         bytes -= min_u64(bytes, s->bytes);
     }
@@ -272,7 +279,7 @@ static void review_segments(struct tier *t, bool may_merge)
     for (size_t n = 0, first = manifest_position(m, l->review_from); n < m->count; n++) {
         size_t i = (first + n) % m->count;
         const struct tier_segment *s = m->segments[i];
-        if (s->msgs == 0) {
+        if (is_empty(t, s)) {
             drop_from(t, i);
             return;
         }

@@ -319,7 +319,20 @@ static void a_copy_does_not_complete_a_deletion(void)
     rig_close(r);
 }
 
+static void a_lost_segment_without_messages_holds_up_no_eviction(void)
+{
+    open_with(1, TIER, "\"metadata\":{\"midge.tier.upload_interval\":\"200ms\"}");
+    NEED(rig_publish(r, 0, 1, 1, 1, 100));
+    rig_run(r, 20 * RIG_SECOND);
+    sim_bucket_lose(bucket, ".seg");
+    NEED(rig_expect(r, 0, "$JS.API.STREAM.MSG.DELETE.S", "{\"seq\":1}", SUCCESS) &&
+         rig_expect(r, 0, UPDATE, STREAM TIERED "}", "\"config\""));
+    evict(2, 5, 1);
+    rig_close(r);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_lost_segment_without_messages_holds_up_no_eviction),
     UNIT_TEST(a_copy_does_not_complete_a_deletion),
     UNIT_TEST(a_take_over_needs_its_segments),
     UNIT_TEST(a_lost_segment_is_uploaded_again_from_the_disk),
