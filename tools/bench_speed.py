@@ -5,7 +5,7 @@
 aim, and those of libnats. The servers take turns in each round, and the median of the rounds counts. Redis plays the
 durable loads and mosquitto those of MQTT, if they are installed. Environment: ROUNDS (5), SECONDS_EACH (2), LOOPS,
 MIDGE, NATS_SERVER, and BASELINE for an earlier midge. Prints the first tables of docs/performance.md, and writes them
-to build/bench/speed.md.
+to build/bench/speed.md. The bare servers without TLS run for half as long, which shortens the whole run.
 """
 import collections
 import os
@@ -138,7 +138,8 @@ def measure(rows: list[Row], rounds: int) -> Results:
         print(f"bench: round {number + 1} of {rounds}", file=sys.stderr)
         for server, program, generator, load in runs if number % 2 == 0 else reversed(runs):
             loops = LOOP_COUNTS.get(server, os.environ.get("LOOPS", "0"))
-            for line in output(generator, "--server", program, "--loops", loops, "--seconds", seconds, load):
+            length = str(float(seconds) / 2) if (server, generator) == ("limit", "limit-load") else seconds
+            for line in output(generator, "--server", program, "--loops", loops, "--seconds", length, load):
                 _, metric, value = line.split()
                 results[server, load, metric].append(float(value))
     return results
@@ -165,15 +166,16 @@ def ranges(results: Results, rows: list[Row]) -> list[str]:
         own, other = (statistics.median(samples(results, name, row, metric)) for name in ("midge", server))
         return f"{other / own if metric == CPU else own / other:.2f}" if own and other else ""
 
-    names = {"go": "Go", "other": "Redis or mosquitto", "limit": "Limit", "baseline": "Baseline"}
+    third = "Redis or mosquitto" if any(row.generator == "mqtt-load" for row in rows) else "Redis"
+    names = {"go": "Go", "other": third, "limit": "Limit", "baseline": "Baseline"}
     lines = []
     for title, group, metric in (("Messages a second", TRAFFIC + RATES, "rate"),
                                  ("Processor µs for a message", TRAFFIC + RATES, CPU),
                                  ("Bytes that 3 replicas write for a message", WRITES, "")):
         chosen = [(row, metric or row.metric) for row in group if row in rows]
         others = [server for server in names if any(cell(server, *entry) for entry in chosen)]
-        heads = "".join(f" {names[server]} | {'over midge' if metric == CPU else 'midge over it'} |"
-                        for server in others)
+        head = " {0} | {0} / midge |" if metric == CPU else " {0} | midge / {0} |"
+        heads = "".join(head.format(names[server]) for server in others)
         lines += [f"| {title} | midge |{heads} Aim |", "| --- |" + " ---: |" * (2 * len(others) + 2)]
         for row, key in chosen:
             cells = [show(server, row, key) for server in others for show in (cell, ratio)]
@@ -188,16 +190,9 @@ def tables(results: Results, rows: list[Row]) -> str:
         return statistics.median(samples(results, server, row, metric))
 
     baseline = bool(os.environ.get("BASELINE"))
-    lines = ["| Load | midge | Go | midge / Go | Redis or mosquitto | Limit | Share of the limit |"
-             + " midge / baseline |" * baseline, "| --- |" + " ---: |" * (6 + baseline)]
-    for row in (row for row in RATES if row in rows):
-        midge, go, redis, limit, old = (median(s, row, "rate") for s in ("midge", "go", "other", "limit", "baseline"))
-        cells = [row.title, shown(midge), shown(go), f"{midge / go:.{1 + (midge < go)}f}", shown(redis), shown(limit),
-                 f"{100 * midge / limit:.0f}%" if limit else ""] + ([f"{midge / old:.2f}"] if baseline else [])
-        lines.append(f"| {' | '.join(cells)} |")
     servers = ["midge", "go", "other", "limit"] + ["baseline"] * baseline
-    lines += ["", "| p50 / p99 / p99.9, in µs | midge | Go | Redis | Limit | Generator late, midge / Go |"
-              + " baseline |" * baseline, "| --- |" + " ---: |" * (len(servers) + 1)]
+    lines = ["| p50 / p99 / p99.9, in µs | midge | Go | Redis | Limit | Generator late, midge / Go |"
+             + " baseline |" * baseline, "| --- |" + " ---: |" * (len(servers) + 1)]
     for row in (row for row in LATENCIES if row in rows):
         cells = [" / ".join(filter(None, (shown(median(server, row, f"{p}_us")) for p in ("p50", "p99", "p999"))))
                  for server in servers]
