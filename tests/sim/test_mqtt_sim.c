@@ -159,6 +159,11 @@ static void a_stale_replica_does_not_confirm_the_retained_index(void)
     CU_ASSERT_PTR_NULL(mqtt_fleet_sim(87, NULL));
 }
 
+static void a_member_with_a_full_disk_lets_the_meta_leader_reply_first(void)
+{
+    CU_ASSERT_PTR_NULL(mqtt_fleet_sim(2001937, NULL));
+}
+
 /* Plays only the cells of a single server. */
 static const char *fleet_on_one_server(uint64_t seed, FILE *log)
 {
@@ -179,6 +184,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_stale_replica_does_not_confirm_the_retained_index),
     UNIT_TEST(a_refused_retained_message_is_delivered_once),
     UNIT_TEST(a_full_disk_after_an_election_closes_no_publisher),
+    UNIT_TEST(a_member_with_a_full_disk_lets_the_meta_leader_reply_first),
     UNIT_TEST(faults_of_fleets_are_found),
     UNIT_TEST(forgotten_messages_in_flight_are_found),
     UNIT_TEST(a_missing_pubrel_is_found),

@@ -154,6 +154,10 @@ enum js_disposition js_clustered_responder(void *node, enum js_request_scope ask
         return JS_REFUSE;
     }
     enum js_disposition d = api_responder(&scene, asked, account, stream, consumer, why);
+    /* A member that cannot write its log follows no leader, although the others probably have one. */
+    if (d == JS_REFUSE && asked == JS_SCOPE_META &&
+        raft_node_error(raft_group_node(js_cluster_meta(c->node->cluster))) != 0)
+        return JS_REFUSE_LATER;
     const struct asset_name name = {account, stream,
                                     asked == JS_SCOPE_CONSUMER_INFO ? consumer : SLICE_EMPTY};
     if (scene.leader && (asked == JS_SCOPE_STREAM_INFO || asked == JS_SCOPE_CONSUMER_INFO) &&
