@@ -642,9 +642,10 @@ static bool accept_consumer(struct upstream *in, const struct answer *a, int64_t
         fail(in, setup_error(in), "the origin's consumer starts at the wrong sequence", now);
         return false;
     }
+    in->check.made_durable =
+        takes_acks(a) && a->config.opt_start_seq == in->seq + (in->check.step == CHECK_DONE);
     if (in->check.step != CHECK_DONE) {
         (void)verify_note_clock(in, origin_time(a));
-        in->check.made_durable = takes_acks(a) && a->config.opt_start_seq == in->seq;
         return start_of(a) < in->seq || verify_without_message(in, now);
     }
     if (upstream_has_other_identity(in) && !upstream_takes_any_origin(in)) {
