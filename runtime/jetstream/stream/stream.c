@@ -402,6 +402,7 @@ bool stream_roll_back(struct stream *s, int64_t now)
         return false;
     s->rewound = false;
     s->losses++;
+    s->expire_at = stream_wall(s, now); /* An expired message may be back. */
     registry_interrupted(&s->consumer_registry);
     if (is_replicated(s)) /* the log brings the lost messages again, so consumers keep their positions */
         registry_purged(s, &(struct stream_purged){.first = 1, .last = st.last, .some = true}, now);
