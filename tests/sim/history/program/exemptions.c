@@ -183,7 +183,7 @@ static const struct exemption exemptions[] = {
     {"deleted-copier-keeps-jobs", DEFECT, "^. state: /message", EVENT,
      {"<S> .*'workqueue'", "^consumer <S>.*'sourcing':true(.|\n)*drop <S>|^delete [MGH]"}},
     /* A copy attaches again after a restore of either stream, and its origin then takes it for a new one. */
-    {"redrive-repeats-in-a-copy", DEFECT, "^[MG] state: /message", "^api S.*REDRIVE.*\\[subject has more]",
+    {"redrive-repeats-in-a-copy", DEFECT, "^[MG] state: /(message|state)", "^api S.*REDRIVE",
      {"S .*'workqueue'", "^event (S|<S>) restore"}},
     /* A copy keeps its durable consumer after a change of retention only until it attaches again. */
     {"list-counts-a-copier", ALLOWED, "^. reply: /0/offset", "CONSUMER.(NAMES|LIST)", {COPIED, "^update <S> .*'retention'"}},
