@@ -19,6 +19,8 @@ static slice without_foreign(struct sourcing *s, enum copy_kind kind, slice hdr)
     struct codec_out *out = &s->hdr[0];
     out->len = 0;
     bool any = copy_header_lines(out, kind, hdr, NULL);
+    if (!codec_out_ok(out)) /* has_memory refuses the message. */
+        return SLICE_EMPTY;
     /* "NATS/1.0" and an empty line are no headers. */
     return !any ? hdr : out->len <= sizeof "NATS/1.0\r\n\r\n" - 1 ? SLICE_EMPTY : codec_out_slice(out);
 }
