@@ -9,7 +9,8 @@ struct frozen *frozen_new(struct manifest *m)
     struct frozen *f = malloc(sizeof *f);
     if (f == NULL)
         return NULL;
-    *f = (struct frozen){.manifest.subjects.seed = m->subjects.seed, .of = m->version,
+    *f = (struct frozen){.manifest.subjects.seed = m->subjects.seed,
+                         .of = m->version,
                          .known = m->pending.version != 0 ? m->pending.version - 1 : m->version};
     manifest_encode(m, &bytes);
     if (bytes.failed || manifest_decode(&f->manifest, buf_view(&bytes)) != STORE_OK)
@@ -35,7 +36,8 @@ void frozen_add(struct frozen **f, struct tier_object name, uint64_t from, slice
     m->pending = name;
     m->pending_more = 0;
     m->confirmed = m->uploaded;
-    if (from != m->uploaded + 1 || tier_record_apply(m, (struct tier_record){TIER_ADD, byte_reader_of(fields)}) != STORE_OK) {
+    if (from != m->uploaded + 1 ||
+        tier_record_apply(m, (struct tier_record){TIER_ADD, byte_reader_of(fields)}) != STORE_OK) {
         frozen_drop(f);
         return;
     }
@@ -47,8 +49,8 @@ void frozen_add(struct frozen **f, struct tier_object name, uint64_t from, slice
         frozen_drop(f);
 }
 
-/* `midge tier prune` deletes the objects up to a checkpoint's version that it does not name. So the version stays
- * below the rewrites that the copy lacks. */
+/* `midge tier prune` deletes the objects up to a checkpoint's version that it does not name. So the version
+ * stays below the rewrites that the copy lacks. */
 bool frozen_take_lineage(struct frozen *f, const struct manifest *live)
 {
     struct manifest *m = &f->manifest;
