@@ -91,6 +91,7 @@ static bool is_needed(struct stream *s, uint64_t seq, slice subject, bool consum
     if (s->config.retention == RETENTION_WORKQUEUE && !n.matched_worker &&
         s->consumer_registry.unopened[0] != '\0')
         return true;
+    n.unproven |= consumed && !n.matched && s->config.retention == RETENTION_WORKQUEUE;
     if (n.unproven && !is_replicated(s)) /* retention_retry repeats this removal after a failed write. */
         buf_u64(&s->consumer_registry.unproven, seq);
     if (s->config.retention == RETENTION_WORKQUEUE)
