@@ -126,7 +126,7 @@ static const struct exemption exemptions[] = {
     {"message-kept-without-memory", ALLOWED, "^. state: /message",
      "during failed_allocation.*\\[subject has more]", {"^(stream|update) <S> .*'(interest|workqueue)'"}},
     {"message-kept-without-memory", ALLOWED, "^. state: /message",
-     "Rollup.*during failed_allocation.*\\[subject has more]", {"<S> .*'max_(msgs|bytes)':[1-9]"}},
+     "(Rollup|Nats-Schedule).*during failed_allocation.*\\[subject has more]", {"<S> .*'max_(msgs|bytes)':[1-9]"}},
     /* The time without a reader begins again with each leader, and has a random margin. */
     {"inactivity-has-no-exact-end", ALLOWED, "^..C. state:  is ", "", {"^consumer <C> .*" INACTIVITY, "^tick",
      "^fetch <C>|expire_after"}},
