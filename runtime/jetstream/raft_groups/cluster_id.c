@@ -251,7 +251,8 @@ struct census {
     const struct js_hello *foreign; /* one with a leader, if there is one; or NULL */
     bool quorum_agrees;             /* a quorum has stated our ID */
     bool quorum_possible;           /* a quorum is online and not foreign */
-    uint32_t behind;                /* members whose hello is */
+    bool all_agree;
+    uint32_t behind; /* members whose hello is */
 };
 
 static struct census take_census(const struct js_cluster *c, const struct raft_status *s)
@@ -271,7 +272,8 @@ static struct census take_census(const struct js_cluster *c, const struct raft_s
         behind += h != NULL && h->behind && !h->blank && !is_foreign(c, h);
         possible += h != NULL ? !is_foreign(c, h) : p != NULL && p->online;
     }
-    return (struct census){foreign, agree >= s->quorum, possible >= s->quorum, behind};
+    return (struct census){foreign, agree >= s->quorum, possible >= s->quorum, agree == s->peers.count,
+                           behind};
 }
 
 /* ---- agreeing on the ID ---- */
@@ -444,7 +446,8 @@ bool js_identity_may_join(struct js_cluster *c, bool connected)
     const struct census seen = review(c);
     if (d->join_at == 0 || !connected || d->kept_out || (seen.foreign != NULL && !seen.quorum_possible))
         d->join_at = c->api_loop->now + GRACE;
-    bool agreed = seen.quorum_agrees && seen.behind == 0 && !d->kept_out;
+    /* Without an ID, the one member that has not replied yet may be the one with the real volume. */
+    bool agreed = (d->id != 0 ? seen.quorum_agrees : seen.all_agree) && seen.behind == 0 && !d->kept_out;
     send_hello(c, !agreed);
     return connected && (agreed || c->api_loop->now >= d->join_at) && discard_unknown_log(c);
 }
