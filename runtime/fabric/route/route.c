@@ -41,8 +41,11 @@ static void end(struct link *l)
     struct route *r = route_of(l);
     net_disarm(l->conn.loop, &r->replay_timer);
     /* After a crossing, and after the loss of a route learnt by gossip, only the dial's jitter delays the
-     * next attempt. The dial skips that attempt if the duplicate has survived. */
-    if (l->dial != NULL && (may_have_crossed(r) || (r->registered && !route_explicit(r))))
+     * next attempt. The dial skips that attempt if the duplicate has survived. A peer's error gets the full
+     * wait: while it delays the refusal of a wrong password, this route displaces the one that the peer
+     * dials. */
+    bool refused = l->reason != NULL && strcmp(l->reason, "Parse Error") == 0;
+    if (l->dial != NULL && !refused && (may_have_crossed(r) || (r->registered && !route_explicit(r))))
         l->dial->hold = -l->dial->kind->wait;
     if (r->registered)
         fabric_unregister(r);
