@@ -133,17 +133,20 @@ static bool keeps_other_messages(const struct stream_config *a, const struct str
            js_metadata_settings_digest(&a->metadata) != js_metadata_settings_digest(&b->metadata);
 }
 
-/* A replicated consumer compares its rules with those in its log instead (config_watch.c). */
-static bool has_consumer_with_other_rules(const struct js_clustered *c, const struct asset_name *name)
+/* Without one of its consumers, an interest stream would drop that one's messages. A replicated consumer
+ * compares its rules with those in its log (config_watch.c). */
+static bool has_other_consumers(const struct js_clustered *c, const struct stored_stream *s)
 {
-    struct js_account *a = js_account_find(c->node, name->account);
-    const struct asset_stream *s = meta_engine_stream(c->table, name->account, name->stream);
-    struct found_consumer *all = a == NULL ? NULL : stored_read_consumers(js_stored(a), name->stream);
+    struct js_account *a = js_account_find(c->node, s->name->account);
+    const struct asset_stream *known = meta_engine_stream(c->table, s->name->account, s->name->stream);
+    struct found_consumer *all = a == NULL ? NULL : stored_read_consumers(js_stored(a), s->name->stream);
     bool found = false;
     for (const struct found_consumer *f = all; f != NULL && !found; f = f->next) {
-        const struct consumer_assignment *k = meta_engine_consumer(s, f->name);
-        found = k != NULL && !group_has_log(&k->group) &&
-                consumer_config_rules_digest(&k->config) != consumer_config_rules_digest(&f->config);
+        const struct consumer_assignment *k = meta_engine_consumer(known, f->name);
+        if (k == NULL)
+            found = !f->config.direct && s->config.retention == RETENTION_INTEREST;
+        else if (!group_has_log(&k->group))
+            found = consumer_config_rules_digest(&k->config) != consumer_config_rules_digest(&f->config);
     }
     stored_free_consumers(all);
     return found;
@@ -157,7 +160,7 @@ static bool may_be_ahead(const struct js_clustered *c, const struct stored_strea
     return !c->stored->current &&
            (is_stream(s->old, s) ||
             (!group_has_log(&s->assigned->group) && keeps_other_messages(&s->config, &s->assigned->config)) ||
-            has_consumer_with_other_rules(c, s->name));
+            has_other_consumers(c, s));
 }
 
 /* A client that has deleted the empty stream on a stand-in volume has not seen this copy. */
