@@ -26,6 +26,15 @@ static void drop(struct clustered_restored_consumer **at)
     free(b);
 }
 
+static bool awaits_any(const struct js_clustered *c, const struct stream_assignment *s)
+{
+    for (const struct clustered_restored_consumer *b = c->restored_consumers; b != NULL; b = b->next) {
+        if (b->created == js_time_ns(s->created) && b->request.len > 0 && slice_eq(b->stream, s->config.name))
+            return true;
+    }
+    return false;
+}
+
 /* Ends a restore's marks if the table has all its consumers, and runs a stream that has waited for that. */
 static void settle(struct js_account *a, slice none, const struct js_args *stream)
 {
@@ -36,11 +45,7 @@ static void settle(struct js_account *a, slice none, const struct js_args *strea
     if (s == NULL || js_time_ns(s->now->created) != stream->number ||
         js_restore_is_running(c->node, s->account, s->name))
         return;
-    for (const struct clustered_restored_consumer *b = c->restored_consumers; b != NULL; b = b->next) {
-        if (b->created == stream->number && b->request.len > 0 && slice_eq(b->stream, s->name))
-            return;
-    }
-    if (!js_stored_has_mark(c, s->now, MARK_CONSUMERS))
+    if (awaits_any(c, s->now) || !js_stored_has_mark(c, s->now, MARK_CONSUMERS))
         return;
     js_stored_set_mark(c, s->now, MARK_RESTORED, true);
     js_stored_set_mark(c, s->now, MARK_CONSUMERS, false);
@@ -166,6 +171,9 @@ bool js_clustered_restore_intercepts(struct js_clustered *c, const struct meta_c
     bool restoring =
         js_restore_created(c->node, m->account, m->stream->config.name) == js_time_ns(m->stream->created);
     bool awaited = *at != NULL && (*at)->request.len > 0;
+    /* The meta leader could not check a work queue's new consumer for an overlap with the backup's. */
+    awaited |= m->stream->config.retention == RETENTION_WORKQUEUE && m->old_consumer == NULL &&
+               !k->recovered && !k->config.direct && !k->config.sourcing && awaits_any(c, m->stream);
     bool refused = *at != NULL && (*at)->refused == js_time_ns(k->created);
     /* Only a client's request has a subject. The assignment of a restored consumer has none. */
     if (!removed && (refused || (restoring && !k->recovered) || (awaited && k->subject.len > 0))) {
