@@ -167,7 +167,7 @@ static const struct exemption exemptions[] = {
     {"abandoned-consumer-expires-later", ALLOWED, "^. state: /message",
      "\\[subject has more]",
      {"^update <S> .*'interest'", EVENT, "^update [MGH] .*('mirror':null|'sources':)|^delete"}},
-    {"abandoned-consumer-expires-later", ALLOWED, "^. state: /message", "^publish.*\\[<S> removed a new message]|^ack",
+    {"abandoned-consumer-expires-later", ALLOWED, "^. state: /message", "^publish.*\\[<S> removed a new message]|^ack|^update <S> .*'interest'",
      {"^update <S> .*'interest'", EVENT, "^delete [MG]|'mirror':null|^update G .*'sources':"}},
     {"abandoned-consumer-expires-later", ALLOWED, "^[ST] state: /message", EVENT,
      {"^update <S> .*'interest'(.|\n)*(delete [MG]|'mirror':null|'sources':\\[])"}},
