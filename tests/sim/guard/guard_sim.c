@@ -99,9 +99,13 @@ static void check_received(struct run *g, unsigned i, const struct guest_message
     if (m->text[0] != '#' || subject[0] == '$') /* It is the server's, or MQTT's stored copy. */
         return;
     bool allowed = false;
+    struct plan_user judged = *u;
+    if (subject != m->subject &&
+        u->kind != GUEST_LEAF) /* Its allow list has judged the subject with its prefix. */
+        judged.rights.subscribe.allow.count = 0;
     for (unsigned n = 0; n < g->flight_count; n++) {
         struct flight f = g->flights[n];
-        allowed |= oracle_delivers(&g->plan, &f, u, u->subs[m->sid]) != REACH_NEVER &&
+        allowed |= oracle_delivers(&g->plan, &f, &judged, u->subs[m->sid]) != REACH_NEVER &&
                    strcmp(f.subject, subject) == 0;
     }
     if (g->log != NULL)
