@@ -229,14 +229,16 @@ static uint16_t choose_id(struct mqtt_session *s, struct mqtt_entry *e)
 {
     enum { COUNTED_IDS = 32 };
     struct mqtt_queue *q = &s->queue;
-    uint16_t derived = (uint16_t)((e->source.seq + q->id_offset) % UINT16_MAX + 1);
+    uint64_t seq = e->retained ? e->message->seq : e->source.seq; /* 0: it is still being stored */
+    uint16_t derived = (uint16_t)((seq + q->id_offset) % UINT16_MAX + 1);
     bool is_kept = e->qos == 1 && !s->lifecycle.clean;
-    bool is_stored = is_kept && !e->retained && !mqtt_entry_is_shared(e);
-    if (is_stored && q->last_id >= COUNTED_IDS && find_id(q, derived) == NULL)
+    bool is_stored = is_kept && !mqtt_entry_is_shared(e);
+    if (is_stored && seq != 0 && q->last_id >= COUNTED_IDS && find_id(q, derived) == NULL)
         return derived;
     if (is_stored && q->last_id < COUNTED_IDS) /* The derived ids go on from the counted ones. */
-        q->id_offset = (uint16_t)((q->last_id + 0u + UINT16_MAX - e->source.seq % UINT16_MAX) % UINT16_MAX);
-    bool is_implied = s->changes == s->saved && q->last_id < COUNTED_IDS && s->feed_count == 1;
+        q->id_offset = (uint16_t)((q->last_id + 0u + UINT16_MAX - seq % UINT16_MAX) % UINT16_MAX);
+    bool is_implied =
+        !e->retained && s->changes == s->saved && q->last_id < COUNTED_IDS && s->feed_count == 1;
     e->needs_save = (is_stored && !is_implied) || (is_kept && q->last_id + 1 == COUNTED_IDS);
     return mqtt_queue_next_id(q);
 }

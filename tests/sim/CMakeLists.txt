@@ -84,9 +84,11 @@ endforeach()
 
 # MQTT sessions.
 midge_warnings_for(test_mqtt_sim.c)
-midge_warnings_for(test_mqtt_cases.c)
-midge_test(test_mqtt_cases test_mqtt_cases.c)
-target_link_libraries(test_mqtt_cases PRIVATE midge-sim-alloc)
+foreach(name test_mqtt_cases test_mqtt_backlogs test_mqtt_edges)
+    midge_warnings_for(${name}.c)
+    midge_test(${name} ${name}.c)
+    target_link_libraries(${name} PRIVATE midge-sim-alloc)
+endforeach()
 midge_test(test_mqtt_sim test_mqtt_sim.c)
 target_link_options(test_mqtt_sim PRIVATE -Wl,--wrap=mqtt_queue_restore -Wl,--wrap=mqtt_queue_pubrec
                     -Wl,--wrap=queue_ack_write -Wl,--wrap=queue_filter_write -Wl,--wrap=stream_remove_own

@@ -58,6 +58,7 @@ struct hosted_stream {
     struct delivery_service ingress; /* the subscriber for the stream's subjects */
     struct sub *enqueue_sub;         /* `ingress` queues through it; it is in no sublist */
     atomic_bool accepts_publishes;
+    atomic_bool has_warned_of_mqtt;
     atomic_bool confirms_mqtt; /* MQTT publishers wait for its PubAck */
     _Atomic uint64_t leader;   /* the peer that its replica follows, or 0 */
     atomic_bool hands_over;    /* its replica's handover takes the requests, also after the step-down */

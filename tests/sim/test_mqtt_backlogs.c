@@ -1,0 +1,496 @@
+/* MQTT on simulated servers: a session's queue, its window and its acknowledgements. */
+#include "sim/mqtt_rig.h"
+
+/* ---- queues ---- */
+
+static void a_wider_filter_inherits_only_the_backlog_of_the_old_one(void)
+{
+    add_server("max_ack_pending: 1", JETSTREAM);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    subscribe_and_leave(0, 'o', SLICE_LIT("\x82\6\0\1\0\1u\1"));
+    struct sim_client *c = log_in(0, 'p', false);
+    for (const char *byte = "1x2x3"; *byte != '\0'; byte++)
+        publish(c, *byte == 'x' ? TO("u", 1) : TO("t", 1), *byte, 1);
+    sim_client_put(log_in(0, 's', true), SLICE_LIT("\x82\6\0\1\0\1+\1\xa2\5\0\2\0\1t"));
+    sim_server_run(servers[0], SECOND);
+    publish(c, TO("u", 1), '4', 1);
+    crash();
+    CU_ASSERT_TRUE(receives(log_in(0, 's', true), "1234"));
+    end();
+}
+
+static void filters_that_arrive_together_share_a_save(void)
+{
+    uint8_t packets[26][8];
+    add_server("", JETSTREAM);
+    struct sim_client *c = log_in(0, 's', false);
+    for (uint8_t i = 0; i < 26; i++)
+        memcpy(packets[i], (const uint8_t[]){0x82, 6, 0, 1, 0, 1, (uint8_t)('a' + i), 1}, 8);
+    sim_client_put(c, slice_make(packets, sizeof packets));
+    for (int i = 0; i < 26; i++)
+        NEED(exchange(c, SLICE_EMPTY, SUBACK));
+    CU_ASSERT_TRUE(
+        api_says("$JS.API.STREAM.MSG.GET.$MQTT_sess", "{\"seq\":6,\"next_by_subj\":\">\"}", "10037"));
+    end();
+}
+
+static void limits_and_purges_spare_the_entries_of_a_replicated_stream(void)
+{
+    grow_to(3);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    NEED(api_says("$JS.API.STREAM.UPDATE.$MQTT_msgs",
+                  "{\"name\":\"$MQTT_msgs\",\"subjects\":[\"$MQTT.msgs.>\"],\"retention\":\"interest\","
+                  "\"num_replicas\":3,\"max_msgs\":3,\"max_age\":20000000000}",
+                  "\"max_msgs\":3"));
+    struct sim_client *c = log_in(1, 'p', false);
+    publish(c, TO("t", 1), '0', 1);
+    sim_server_run(servers[0], 22 * SECOND);
+    CU_ASSERT_TRUE(api_says(MESSAGES, "", "\"messages\":1,"));
+    for (const char *byte = "12345"; *byte != '\0'; byte++)
+        publish(c, TO("t", 1), *byte, 1);
+    CU_ASSERT_TRUE(api_says(MESSAGES, "", "\"messages\":4,"));
+    CU_ASSERT_TRUE(api_says("$JS.API.STREAM.PURGE.$MQTT_msgs", "{\"keep\":2}", "\"purged\":1"));
+    CU_ASSERT_TRUE(api_says(MESSAGES, "", "\"first_seq\":1,"));
+    CU_ASSERT_TRUE(receives(log_in(2, 's', true), "45"));
+    end();
+}
+
+static void offline_sessions_collect_again_after_their_stream_was_deleted(void)
+{
+    add_server("", JETSTREAM);
+    struct sim_client *c = log_in(0, 's', false);
+    NEED(exchange(c, SUBSCRIBE_T, SUBACK));
+    struct sim_client *publisher = log_in(0, 'p', false);
+    for (int i = 0; i < 5; i++)
+        publish(publisher, TO("t", 1), 'x', 1);
+    sim_client_close(c);
+    NEED(api_says("$JS.API.STREAM.DELETE.$MQTT_msgs", "", "\"success\":true"));
+    publish(log_in(0, 'p', true), TO("t", 1), '1', 1);
+    CU_ASSERT_TRUE(receives(log_in(0, 's', true), "1"));
+    end();
+}
+
+static void sessions_and_queues_without_a_record_expire_without_a_login(void)
+{
+    add_server("session_expiry: \"20s\"", JETSTREAM);
+    subscribe_and_leave(0, 'o', SUBSCRIBE_T);
+    NEED(api_says("$JS.API.STREAM.PURGE.$MQTT_sess", "", "\"purged\":1"));
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    crash();
+    sim_server_run(servers[0], 30 * SECOND);
+    CU_ASSERT_TRUE(api_says(MESSAGES, "", "\"messages\":0,"));
+    end();
+}
+
+static void a_session_with_consumers_keeps_to_the_limit(void)
+{
+    add_server("session_form: consumers, max_queued_messages: 2", JETSTREAM);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    struct sim_client *c = log_in(0, 'p', false);
+    for (const char *byte = "1234"; *byte != '\0'; byte++)
+        publish(c, TO("t", 1), *byte, 1);
+    sim_server_run(servers[0], 8 * SECOND);
+    CU_ASSERT_TRUE(receives(log_in(0, 's', true), "34"));
+    end();
+}
+
+static void an_expired_message_displaces_no_other(void)
+{
+    add_server("max_queued_messages: 2", JETSTREAM);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    struct sim_client *c = log_in(0, 'p', false), *v5 = sim_peer_new(servers[0], MQTT_PORT);
+    sim_client_put(v5, SLICE_LIT("\x10\x0e\0\4MQTT\5\2\0\0\0\0\1v"));
+    NEED(receives(v5, ""));
+    publish(c, TO("t", 1), '1', 1);
+    publish(v5, TO("t", 1, .properties = SLICE_LIT("\2\0\0\0\1")), 'x', 1);
+    sim_server_run(servers[0], 3 * SECOND);
+    publish(c, TO("t", 1), '2', 1);
+    CU_ASSERT_TRUE(receives(log_in(0, 's', true), "12"));
+    end();
+}
+
+static void an_offline_queue_gives_way_when_the_disk_is_smaller_than_the_limit(void)
+{
+    add_server("", JETSTREAM);
+    sim_disk_limit(sim_server_disk(servers[0]), 40 << 20, 0);
+    crash();
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    struct sim_client *c = log_in(0, 'p', false);
+    for (int i = 0; i < 100 && !sim_client_is_closed(c); i++)
+        publish(c, TO("t", 1), 'x', 450000);
+    log_in(0, 'n', false);
+    CU_ASSERT_TRUE(has_logged("the store is nearly full"));
+    end();
+}
+
+static void a_burst_waits_until_offline_queues_have_made_room(void)
+{
+    enum { BURST = 300 };
+    static const uint8_t packet[10003] = {0x32, 0x90, 0x4e, 0, 1, 't', 0, 1};
+    add_server("", "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1M }");
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    struct sim_client *c = log_in(0, 'p', false);
+    sim_server_stall(servers[0], SIM_STALL_JOBS);
+    for (int i = 0; i < BURST; i++)
+        sim_client_put(c, slice_make(packet, sizeof packet));
+    sim_server_run(servers[0], SECOND);
+    sim_server_stall(servers[0], SIM_STALL_NONE);
+    sim_server_run(servers[0], 10 * SECOND);
+    CU_ASSERT_EQUAL(sim_client_received(c).len, 4 * BURST);
+    end();
+}
+
+static void a_member_that_joins_while_the_last_one_leaves_misses_nothing(void)
+{
+    const slice join = SLICE_LIT("\x82\x0f\0\1\0\x0a$share/g/t\1"),
+                leave = SLICE_LIT("\xa2\x0e\0\1\0\x0a$share/g/t");
+    add_server("", JETSTREAM "mappings { \"$JS.API.CONSUMER.DELETE.$MQTT_msgs.*\": lost }");
+    struct sim_client *last = log_in(0, 'a', false), *next = log_in(0, 'b', false),
+                      *c = log_in(0, 'p', false);
+    NEED(exchange(last, join, SUBACK));
+    sim_client_put(last, leave);
+    sim_server_run(servers[0], SECOND);
+    sim_client_put(next, join);
+    sim_server_run(servers[0], SECOND);
+    *strstr(config, "mappings") = '#';
+    NEED(sim_server_reload(servers[0], config) && exchange(next, SLICE_EMPTY, SUBACK));
+    sim_client_close(next);
+    publish(c, TO("t", 1), '1', 1);
+    sim_server_run(servers[0], SECOND);
+    CU_ASSERT_TRUE(receives(log_in(0, 'b', true), "1"));
+    end();
+}
+
+/* ---- windows and acknowledgements ---- */
+
+static void large_messages_within_the_window_do_not_count_against_the_limit(void)
+{
+    enum { SIZE = 500000, BURST = 16 };
+    add_server("max_queued_bytes: 1M", JETSTREAM);
+    struct sim_client *c = log_in(0, 's', false), *publisher = log_in(0, 'p', false);
+    NEED(exchange(c, SUBSCRIBE_T, SUBACK));
+    sim_client_pause(c, true);
+    for (int i = 0; i < BURST; i++)
+        publish(publisher, TO("t", 1), 'x', SIZE);
+    sim_client_pause(c, false);
+    sim_server_run(servers[0], 10 * SECOND);
+    CU_ASSERT_EQUAL(sim_client_received(c).len, BURST * (SIZE + 9));
+    end();
+}
+
+static void a_burst_of_qos2_waits_until_offline_queues_have_made_room(void)
+{
+    enum { BURST = 30 };
+    uint8_t packet[10003] = {0x34, 0x90, 0x4e, 0, 1, 't'};
+    add_server("", "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1M }");
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    struct sim_client *c = log_in(0, 'p', false);
+    for (int i = 0; i < 85; i++)
+        publish(c, TO("t", 1), 'x', 10000);
+    for (packet[7] = 1; packet[7] <= BURST; packet[7]++)
+        sim_client_put(c, slice_make(packet, sizeof packet));
+    sim_server_run(servers[0], 10 * SECOND);
+    CU_ASSERT_EQUAL(sim_client_received(c).len, 4 * BURST);
+    end();
+}
+
+static void pings_are_answered_while_a_subscribe_waits_for_the_store(void)
+{
+    add_server("", JETSTREAM);
+    struct sim_client *c = log_in(0, 's', false);
+    sim_server_stall(servers[0], SIM_STALL_JOBS);
+    sim_client_put(c, SUBSCRIBE_T);
+    for (int i = 0; i < 2; i++)
+        CU_ASSERT_TRUE(exchange(c, SLICE_LIT("\xc0\0"), SLICE_LIT("\xd0\0")));
+    sim_client_put(c, SLICE_LIT("\x30\4\0\1tx"));
+    sim_server_run(servers[0], SECOND);
+    sim_server_stall(servers[0], SIM_STALL_NONE);
+    CU_ASSERT_TRUE(exchange(c, SLICE_EMPTY, SUBACK) && receives(c, "x"));
+    end();
+}
+
+static void a_repeated_subscribe_gets_the_retained_value_after_the_backlog(void)
+{
+    add_server("max_ack_pending: 1", JETSTREAM);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    struct sim_client *c = log_in(0, 'p', false);
+    for (const char *byte = "123"; *byte != '\0'; byte++)
+        publish(c, TO("t", 1, .retain = true), *byte, 1);
+    sim_client_put(c, SLICE_LIT("\x31\4\0\1t4"));
+    sim_server_run(servers[0], SECOND);
+    c = sim_peer_new(servers[0], MQTT_PORT);
+    sim_client_put(c, SLICE_LIT("\x10\x0d\0\4MQTT\4\0\0\0\0\1s\x82\6\0\1\0\1t\1"));
+    CU_ASSERT_TRUE(receives(c, "1234"));
+    end();
+}
+
+static void a_crash_changes_no_packet_id(void)
+{
+    static const unsigned acknowledged[] = {0, 1, 2, 31, 32, 40};
+    for (size_t i = 0; i < sizeof acknowledged / sizeof acknowledged[0]; i++) {
+        uint8_t id[2];
+        add_server("max_ack_pending: 1", JETSTREAM);
+        subscribe_and_leave(0, 's', SUBSCRIBE_T);
+        struct sim_client *publisher = log_in(0, 'p', false), *c = log_in(0, 's', true);
+        for (unsigned n = 0; n <= acknowledged[i]; n++) {
+            publish(publisher, TO("t", 1), (char)n, 1);
+            NEED(exchange(c, SLICE_EMPTY, SLICE_LIT("\x32\6\0\1t")));
+            memcpy(id, sim_client_received(c).ptr, 2);
+            sim_client_consume(c, 3);
+            if (n < acknowledged[i])
+                sim_client_put(c, slice_make((const uint8_t[]){0x40, 2, id[0], id[1]}, 4));
+        }
+        crash();
+        c = log_in(0, 's', true);
+        sim_server_run(servers[0], SECOND);
+        CU_ASSERT_TRUE(slice_eq(slice_from(sim_client_received(c), 5),
+                                slice_make((const uint8_t[]){id[0], id[1], (uint8_t)acknowledged[i]}, 3)));
+        end();
+    }
+}
+
+static void a_crash_changes_no_packet_id_of_a_retained_message(void)
+{
+    static const unsigned acknowledged[] = {0, 1, 31, 32, 40};
+    for (size_t i = 0; i < sizeof acknowledged / sizeof acknowledged[0]; i++) {
+        uint8_t packets[41][10];
+        add_server("max_ack_pending: 1", JETSTREAM);
+        struct sim_client *publisher = log_in(0, 'p', false), *c = log_in(0, 's', false);
+        for (char n = 0; n < 50; n++) {
+            const slice topic = slice_make((const char[]){'t', '/', (char)('A' + n)}, 3);
+            publish(publisher, (struct codec_mqtt_publish){.topic = topic, .qos = 1, .retain = true}, n, 1);
+        }
+        NEED(exchange(c, SLICE_LIT("\x82\10\0\1\0\3t/+\1"), SUBACK));
+        for (unsigned n = 0; n <= acknowledged[i]; n++) {
+            NEED(exchange(c, SLICE_EMPTY, SLICE_LIT("\x33")));
+            memcpy(packets[n] + 1, sim_client_received(c).ptr, 9);
+            sim_client_consume(c, 9);
+            if (n < acknowledged[i])
+                sim_client_put(c, slice_make((const uint8_t[]){0x40, 2, packets[n][7], packets[n][8]}, 4));
+        }
+        crash();
+        c = log_in(0, 's', true);
+        for (unsigned n = UINT8_MAX; n != acknowledged[i];) { /* The crash can have undone some PUBACKs. */
+            sim_server_run(servers[0], SECOND);
+            NEED(sim_client_received(c).len == 10);
+            n = sim_client_received(c).ptr[9];
+            NEED(n <= acknowledged[i] && memcmp(sim_client_received(c).ptr + 1, packets[n] + 1, 9) == 0);
+            sim_client_consume(c, 10);
+            sim_client_put(c, slice_make((const uint8_t[]){0x40, 2, packets[n][7], packets[n][8]}, 4));
+        }
+        end();
+    }
+}
+
+/* Acknowledges the messages on "t" with one byte that have arrived, and returns their number. */
+static unsigned acknowledge_all(struct sim_client *c)
+{
+    slice in = sim_client_received(c);
+    struct byte_buf acks = {0};
+    unsigned n = (unsigned)(in.len / 8);
+    for (; in.len >= 8; in = slice_from(in, 8))
+        buf_bytes(&acks, (const uint8_t[]){0x40, 2, in.ptr[5], in.ptr[6]}, 4);
+    sim_client_consume(c, (size_t)8 * n);
+    if (n > 0)
+        sim_client_put(c, buf_view(&acks));
+    buf_free(&acks);
+    return n;
+}
+
+static void a_message_that_is_never_acknowledged_stops_no_later_one(void)
+{
+    enum { BURST = 1000, BURSTS = 133 };
+    unsigned arrived = 0;
+    add_server("ack_wait: \"1h\"", JETSTREAM);
+    struct sim_client *c = log_in(0, 's', false), *publisher = sim_client_new(servers[0], false);
+    NEED(exchange(c, SUBSCRIBE_T, SUBACK));
+    publish(log_in(0, 'p', false), TO("t", 1), 'x', 1);
+    NEED(exchange(c, SLICE_EMPTY, SLICE_LIT("\x32\6\0\1t\0\1x")));
+    sim_client_send(publisher, "CONNECT {\"headers\":true,\"verbose\":false}\r\n");
+    for (unsigned i = 0; i < 2 * BURSTS; i++) {
+        for (unsigned n = 0; i < BURSTS && n < BURST; n++)
+            sim_client_put(publisher,
+                           SLICE_LIT("HPUB $MQTT.msgs.t 25 26\r\nNATS/1.0\r\nNmqtt-Pub:1\r\n\r\ny\r\n"));
+        sim_server_run(servers[0], SECOND / 20);
+        arrived += acknowledge_all(c);
+    }
+    CU_ASSERT_EQUAL(arrived, BURST * BURSTS);
+    end();
+}
+
+static void a_shared_message_waits_for_a_member_that_takes_its_size(void)
+{
+    add_server("", JETSTREAM);
+    struct sim_client *small = sim_peer_new(servers[0], MQTT_PORT);
+    sim_client_put(
+        small, SLICE_LIT("\x10\x13\0\4MQTT\5\2\0\0\5\x27\0\0\0\x20\0\1v\x82\x10\0\1\0\0\x0a$share/g/t\1"));
+    NEED(receives(small, ""));
+    publish(log_in(0, 'p', false), TO("t", 1), 'x', 100);
+    sim_server_run(servers[0], 200 * SECOND);
+    struct sim_client *large = log_in(0, 'l', false);
+    NEED(exchange(large, SLICE_LIT("\x82\x0f\0\1\0\x0a$share/g/t\1"), SUBACK));
+    sim_server_run(servers[0], 20 * SECOND);
+    CU_ASSERT_TRUE(receives(large, "x") && receives(small, ""));
+    end();
+}
+
+static void a_pubrel_that_is_repeated_after_a_reconnect_succeeds(void)
+{
+    add_server("", JETSTREAM);
+    for (int i = 0; i < 2; i++) {
+        struct sim_client *c = sim_peer_new(servers[0], MQTT_PORT);
+        sim_client_put(c, SLICE_LIT("\x10\x13\0\4MQTT\5\0\0\0\5\x11\0\1\0\0\0\1v"));
+        NEED(receives(c, ""));
+        if (i == 0)
+            publish(c, TO("t", 2, .properties = SLICE_LIT("\1\0")), 'x', 1);
+        CU_ASSERT_TRUE(exchange(c, PUBREL, PUBCOMP)); /* A reason would make it longer. */
+    }
+    end();
+}
+
+/* ---- messages that the user may not read ---- */
+
+#define USER_DENIED \
+    "no_auth_user: a\nauthorization { users: [{user: a, permissions: {subscribe: {deny: [\"%s\"]}}}] }"
+
+static void publish_allowed_and_forbidden(struct sim_client *c)
+{
+    for (const char *byte = "12abcd"; *byte != '\0'; byte++)
+        publish(c, *byte < 'a' ? TO("t", 1) : TO("u", 1), *byte, 1);
+}
+
+static void a_forbidden_filter_has_a_limit_of_its_own(void)
+{
+    for (int stays = 0; stays < 2; stays++) {
+        add_server("max_queued_messages: 2", JETSTREAM USER_DENIED, "?");
+        char *denied = strchr(config, '?');
+        struct sim_client *c = log_in(0, 's', false);
+        NEED(exchange(c, SUBSCRIBE_T, SUBACK) && exchange(c, SLICE_LIT("\x82\6\0\1\0\1u\1"), SUBACK));
+        *denied = 'u';
+        NEED(sim_server_reload(servers[0], config) && receives(c, ""));
+        if (!stays)
+            crash();
+        publish_allowed_and_forbidden(log_in(0, 'p', false));
+        c = stays ? c : log_in(0, 's', true);
+        CU_ASSERT_TRUE(receives(c, "12") && api_says(MESSAGES, "", "\"messages\":3,"));
+        *denied = '?';
+        CU_ASSERT_TRUE(sim_server_reload(servers[0], config) && receives(c, "cd"));
+        end();
+    }
+}
+
+static void a_queue_that_is_made_without_its_client_keeps_to_the_permissions(void)
+{
+    for (int converts = 0; converts < 2; converts++) {
+        add_server(converts ? "max_queued_messages: 2\nsession_form: consumers\n" : "max_queued_messages: 2",
+                   JETSTREAM USER_DENIED, "u");
+        subscribe_and_leave(0, 's', SLICE_LIT("\x82\6\0\1\0\1+\1"));
+        if (converts)
+            *strstr(config, "session_form") = '#';
+        else
+            NEED(api_says("$JS.API.STREAM.DELETE.$MQTT_msgs", "", "\"success\":true"));
+        crash();
+        struct sim_client *c = log_in(0, 'p', false);
+        sim_server_run(servers[0], 5 * SECOND);
+        publish_allowed_and_forbidden(c);
+        CU_ASSERT_TRUE(receives(log_in(0, 's', true), "12"));
+        end();
+    }
+}
+
+static void a_wide_filter_is_refused_if_its_queue_cannot_have_the_rules(void)
+{
+    struct byte_buf text = {0};
+    char entry[256];
+    add_server("max_queued_messages: 2", JETSTREAM USER_DENIED, "?");
+    const char *denied = strchr(config, '?');
+    buf_bytes(&text, config, (size_t)(denied - config));
+    for (int i = 0; i < 400; i++)
+        buf_bytes(&text, entry, (size_t)snprintf(entry, sizeof entry, "%0200d\",\"", i));
+    buf_bytes(&text, denied, strlen(denied) + 1);
+    NEED(sim_server_reload(servers[0], (const char *)text.ptr));
+    CU_ASSERT_TRUE(exchange(log_in(0, 's', false), SLICE_LIT("\x82\x0a\0\1\0\1+\1\0\1t\1"),
+                            SLICE_LIT("\x90\4\0\1\x80\1")));
+    buf_free(&text);
+    end();
+}
+
+/* ---- costs ---- */
+
+static void a_new_store_is_not_searched_for_lost_queues(void)
+{
+    add_server("", JETSTREAM);
+    NEED(exchange(log_in(0, 's', false), SUBSCRIBE_T, SUBACK));
+    struct sim_client *c = sim_client_new(servers[0], true);
+    sim_client_send(c, "SUB $JS.API.STREAM.MSG.GET.* 1\r\n");
+    sim_server_run(servers[0], 10 * SECOND);
+    CU_ASSERT_PTR_NULL(memmem(slice_ptr(sim_client_received(c)), sim_client_received(c).len, "MSG", 3));
+    end();
+}
+
+static void a_start_after_a_kill_does_not_read_a_block_for_each_commit(void)
+{
+    enum { COMMITS = 200, SIZE = 2000 };
+    add_server("", JETSTREAM);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    struct sim_client *c = log_in(0, 'p', false);
+    for (int i = 0; i < COMMITS; i++)
+        publish(c, TO("t", 1, .retain = true), 'x', SIZE);
+    const struct sim_disk_counts *counts = sim_disk_counts(sim_server_disk(servers[0]));
+    uint64_t before = counts->bytes_read;
+    crash();
+    CU_ASSERT_TRUE(api_says(MESSAGES, "", "\"messages\":201,"));
+    printf("%llu bytes were read\n", (unsigned long long)(counts->bytes_read - before));
+    CU_ASSERT_TRUE(counts->bytes_read - before < (uint64_t)40 * COMMITS * SIZE);
+    end();
+}
+
+static void a_queue_whose_entry_is_damaged_is_restored_with_its_messages(void)
+{
+    add_server("", JETSTREAM);
+    struct sim_client *c = log_in(0, 's', false), *publisher = log_in(0, 'p', false);
+    NEED(exchange(c, SUBSCRIBE_T, SUBACK));
+    subscribe_and_leave(0, 'o', SLICE_LIT("\x82\6\0\1\0\1u\1"));
+    publish(publisher, TO("t", 1), '1', 1);
+    NEED(receives(c, "1"));
+    sim_client_close(c);
+    sim_server_run(servers[0], SECOND);
+    publish(publisher, TO("t", 1), '2', 1);
+    sim_server_end(servers[0], SIM_END_STOP);
+    NEED(sim_disk_flip(sim_server_disk(servers[0]), "/data/jetstream/$G/streams/$MQTT_msgs/msgs/1.blk", 45,
+                       0xff) == 0);
+    sim_server_again(servers[0], config);
+    publish(log_in(0, 'p', true), TO("t", 1), '3', 1);
+    CU_ASSERT_TRUE(has_logged("Restored 1 lost MQTT queues") && receives(log_in(0, 's', true), "23"));
+    end();
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(a_wider_filter_inherits_only_the_backlog_of_the_old_one),
+    UNIT_TEST(filters_that_arrive_together_share_a_save),
+    UNIT_TEST(limits_and_purges_spare_the_entries_of_a_replicated_stream),
+    UNIT_TEST(offline_sessions_collect_again_after_their_stream_was_deleted),
+    UNIT_TEST(sessions_and_queues_without_a_record_expire_without_a_login),
+    UNIT_TEST(a_session_with_consumers_keeps_to_the_limit),
+    UNIT_TEST(an_expired_message_displaces_no_other),
+    UNIT_TEST(an_offline_queue_gives_way_when_the_disk_is_smaller_than_the_limit),
+    UNIT_TEST(a_burst_waits_until_offline_queues_have_made_room),
+    UNIT_TEST(a_member_that_joins_while_the_last_one_leaves_misses_nothing),
+    UNIT_TEST(large_messages_within_the_window_do_not_count_against_the_limit),
+    UNIT_TEST(a_burst_of_qos2_waits_until_offline_queues_have_made_room),
+    UNIT_TEST(pings_are_answered_while_a_subscribe_waits_for_the_store),
+    UNIT_TEST(a_repeated_subscribe_gets_the_retained_value_after_the_backlog),
+    UNIT_TEST(a_crash_changes_no_packet_id),
+    UNIT_TEST(a_crash_changes_no_packet_id_of_a_retained_message),
+    UNIT_TEST(a_message_that_is_never_acknowledged_stops_no_later_one),
+    UNIT_TEST(a_shared_message_waits_for_a_member_that_takes_its_size),
+    UNIT_TEST(a_pubrel_that_is_repeated_after_a_reconnect_succeeds),
+    UNIT_TEST(a_forbidden_filter_has_a_limit_of_its_own),
+    UNIT_TEST(a_queue_that_is_made_without_its_client_keeps_to_the_permissions),
+    UNIT_TEST(a_wide_filter_is_refused_if_its_queue_cannot_have_the_rules),
+    UNIT_TEST(a_new_store_is_not_searched_for_lost_queues),
+    UNIT_TEST(a_start_after_a_kill_does_not_read_a_block_for_each_commit),
+    UNIT_TEST(a_queue_whose_entry_is_damaged_is_restored_with_its_messages),
+};
+
+UNIT_MAIN("MQTT, scripted backlogs", tests)

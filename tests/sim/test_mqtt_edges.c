@@ -1,0 +1,274 @@
+/* MQTT on simulated servers: edge servers and retained values. */
+#include "sim/mqtt_rig.h"
+
+/* ---- edge servers ---- */
+
+#define EDGE      "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G, domain: site }\n" LINK
+#define PLAIN_HUB "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G }\n" HUB
+
+static void an_edge_server_gets_only_what_it_has_asked_for(void)
+{
+    add_server("", PLAIN_HUB);
+    add_server("", EDGE);
+    struct sim_client *c = log_in(0, 's', false);
+    subscribe_and_leave(1, 's', SUBSCRIBE_T);
+    subscribe_and_leave(1, 'g', SLICE_LIT("\x82\x0f\0\1\0\x0a$share/g/j\1"));
+    crash();
+    sim_server_run(servers[0], 5 * SECOND);
+    publish(c, TO("u", 1, .retain = true), 'u', 1);
+    publish(c, TO("t", 1), 't', 1);
+    publish(c, TO("j", 1), 'j', 1);
+    CU_ASSERT_TRUE(api_says("$JS.site.API.STREAM.INFO.$MQTT_msgs", "", "\"last_seq\":3,"));
+    CU_ASSERT_TRUE(api_says("$JS.site.API.STREAM.INFO.$MQTT_rmsgs", "", "\"last_seq\":0,"));
+    CU_ASSERT_TRUE(api_says("$JS.API.STREAM.INFO.$MQTT_sess", "", "\"messages\":1,"));
+    CU_ASSERT_TRUE(receives(log_in(1, 's', true), "t") && receives(log_in(1, 'g', true), "j"));
+    struct sim_client *late = log_in(1, 'l', false);
+    CU_ASSERT_TRUE(exchange(late, SLICE_LIT("\x82\6\0\1\0\1u\0"), SLICE_LIT("\x90\3\0\1\0\x31\4\0\1uu")) &&
+                   receives(late, ""));
+    publish(c, TO("u", 1, .retain = true), 0, 0);
+    CU_ASSERT_TRUE(api_says("$JS.site.API.STREAM.INFO.$MQTT_rmsgs", "", "\"messages\":0,"));
+    end();
+}
+
+static void a_hub_can_keep_its_sessions_on_an_edge_server(void)
+{
+    add_server("js_domain: site", HUB);
+    add_server("", EDGE);
+    sim_server_run(servers[0], 3 * SECOND);
+    struct sim_client *c = log_in(0, 'p', false);
+    publish(c, TO("t", 2, .retain = true), 'x', 1);
+    CU_ASSERT_TRUE(exchange(c, PUBREL, PUBCOMP));
+    end();
+}
+
+/* Both sides have retained their values before they meet, and the edge more than a page of them. */
+static void pulled_retained_messages_keep_to_the_permissions_of_the_link(void)
+{
+    const slice all = SLICE_LIT("\x82\6\0\1\0\1+\1");
+    add_server("", PLAIN_HUB
+               "no_auth_user: a\nauthorization { users: [{user: a, password: p}, {user: site, password: p\n"
+               "permissions: {subscribe: d, publish: [u, \"n.*\"]}}] }");
+    add_server("", EDGE);
+    struct sim_client *c = log_in(1, 'p', false);
+    publish(c, TO("u", 1, .retain = true), 'u', 1);
+    publish(c, TO("v", 1, .retain = true), 'v', 1);
+    for (unsigned i = 0; i < 600; i++)
+        sim_client_put(c, slice_make((const uint8_t[]){0x31, 7, 0, 4, 'n', '/', (uint8_t)('a' + i / 26),
+                                                       (uint8_t)('a' + i % 26), 1},
+                                     9));
+    sim_server_run(servers[0], SECOND);
+    sim_server_end(servers[1], SIM_END_STOP);
+    c = log_in(0, 'p', false);
+    publish(c, TO("d", 1, .retain = true), 'd', 1);
+    publish(c, TO("e", 1, .retain = true), 'e', 1);
+    CU_ASSERT_TRUE(exchange(c, all, SUBACK) && receives(c, "de"));
+    sim_server_again(servers[1], config);
+    sim_server_run(servers[0], 5 * SECOND);
+    CU_ASSERT_TRUE(receives(c, "u") && api_says("$JS.API.STREAM.INFO.$MQTT_rmsgs", "", "\"messages\":603,"));
+    c = log_in(1, 's', false);
+    CU_ASSERT_TRUE(exchange(c, all, SUBACK) && receives(c, "duv"));
+    NEED(api_says("$JS.API.STREAM.PURGE.$MQTT_rmsgs", "{\"filter\":\"$MQTT.rmsgs.d\"}", "\"purged\":1"));
+    crash();
+    sim_server_run(servers[0], 5 * SECOND);
+    c = log_in(1, 'n', false);
+    CU_ASSERT_TRUE(exchange(c, all, SUBACK) && receives(c, "uv"));
+    end();
+}
+
+/* ---- retained messages in a full store and across an outage ---- */
+
+static void retained_values_leave_room_for_logins_and_removals(void)
+{
+    uint8_t packet[303] = {0x31, 0xac, 2, 0, 3};
+    add_server("", "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 256K }");
+    struct sim_client *c = log_in(0, 'p', false);
+    publish(c, TO("t", 1, .retain = true), 'x', 100000);
+    for (unsigned i = 0; i < 500; i++) {
+        snprintf((char *)packet + 5, 4, "%03u", i);
+        sim_client_put(c, slice_make(packet, sizeof packet));
+    }
+    sim_server_run(servers[0], 5 * SECOND);
+    CU_ASSERT_TRUE(has_logged("unable to store retained message"));
+    log_in(0, 'n', false);
+    publish(c, TO("t", 1, .retain = true), 0, 0);
+    publish(c, TO("u", 1, .retain = true), 'x', 1000);
+    end();
+}
+
+/* Starts a hub and an edge server, with a publisher on each. */
+static void open_hub_and_edge(struct sim_client *publishers[2])
+{
+    add_server("", PLAIN_HUB);
+    add_server("", EDGE);
+    for (unsigned i = 0; i < 2; i++)
+        publishers[i] = log_in(i, 'p', false);
+    sim_server_run(servers[0], 5 * SECOND);
+}
+
+static void silence_link(bool silent)
+{
+    for (unsigned i = 0; i < 2; i++)
+        sim_cut(sim_server_host(servers[i]), sim_server_host(servers[1 - i]), silent);
+}
+
+/* Discards what the silent link holds, and lets the edge server connect again. */
+static void replace_link(void)
+{
+    sim_reset(sim_server_host(servers[0]), sim_server_host(servers[1]));
+    silence_link(false);
+    sim_server_run(servers[0], 10 * SECOND);
+}
+
+static void a_value_from_an_outage_is_queued_once_in_each_domain(void)
+{
+    for (unsigned from = 0; from < 2; from++) {
+        struct sim_client *publishers[2];
+        open_hub_and_edge(publishers);
+        subscribe_and_leave(0, 's', SUBSCRIBE_T);
+        subscribe_and_leave(1, 's', SUBSCRIBE_T);
+        struct sim_client *awake = log_in(1 - from, 'a', false);
+        NEED(exchange(awake, SUBSCRIBE_T, SUBACK));
+        publish(publishers[from], TO("t", 1, .retain = true), '1', 1);
+        NEED(receives(awake, "1"));
+        silence_link(true);
+        publish(publishers[from], TO("t", 1, .retain = true), '2', 1);
+        replace_link();
+        CU_ASSERT_TRUE(receives(awake, "2"));
+        CU_ASSERT_TRUE(receives(log_in(0, 's', true), "12") && receives(log_in(1, 's', true), "12"));
+        end();
+    }
+}
+
+static void values_that_are_fetched_after_the_suback_arrive_as_retained(void)
+{
+    struct sim_client *publishers[2];
+    open_hub_and_edge(publishers);
+    publish(publishers[0], TO("t", 1, .retain = true), 'x', 1);
+    struct sim_client *c = log_in(1, 's', false), *declining = log_in_v5(1);
+    silence_link(true);
+    NEED(exchange(c, SUBSCRIBE_T, SUBACK));
+    sim_client_put(declining, SLICE_LIT("\x82\7\0\1\0\0\1t\x21"));
+    sim_server_run(servers[0], SECOND);
+    CU_ASSERT_EQUAL(sim_client_received(declining).len,
+                    6); /* Only the first SUBACK waits for a silent hub. */
+    sim_server_run(servers[0], 2 * SECOND);
+    silence_link(false);
+    CU_ASSERT_TRUE(exchange(c, SLICE_EMPTY, SLICE_LIT("\x31\4\0\1tx")) && receives(c, ""));
+    CU_ASSERT_TRUE(receives(declining, ""));
+    end();
+}
+
+static void a_value_stays_replaced_after_its_successor_has_expired(void)
+{
+    struct sim_client *publishers[2];
+    open_hub_and_edge(publishers);
+    publish(publishers[1], TO("t", 1, .retain = true), '1', 1);
+    struct sim_client *c = log_in_v5(1);
+    NEED(exchange(publishers[0], SUBSCRIBE_T, SUBACK) && receives(publishers[0], "1"));
+    silence_link(true);
+    publish(c, TO("t", 1, .retain = true, .properties = SLICE_LIT("\2\0\0\0\1")), '2', 1);
+    sim_server_run(servers[0], 5 * SECOND);
+    replace_link();
+    for (unsigned i = 0; i < 2; i++)
+        CU_ASSERT_TRUE(exchange(publishers[i], SUBSCRIBE_T, SUBACK) && receives(publishers[i], ""));
+    end();
+}
+
+/* The hub has two values as release 0.3.0 stored them. The edge server has published and deleted the first.
+ */
+static void an_upgrade_brings_no_deleted_value_back_to_its_server(void)
+{
+    struct sim_client *publishers[2];
+    char node[8];
+    open_hub_and_edge(publishers);
+    struct sim_client *c = sim_client_new(servers[0], false);
+    sim_client_send(c, "CONNECT {\"headers\":true}\r\n");
+    for (const char *topic = "tu"; *topic != '\0'; topic++) {
+        hash_name8(slice_str(*topic == 't' ? "s2" : "s1"), node);
+        sim_client_send(
+            c, "HPUB $MQTT.rmsgs.%c 52 53\r\nNATS/1.0\r\nNmqtt-RFlags:1\r\nNmqtt-ROrigin:%.8s\r\n\r\n%c\r\n",
+            *topic, node, *topic);
+    }
+    sim_server_run(servers[0], SECOND);
+    CU_ASSERT_TRUE(exchange(publishers[1], SLICE_LIT("\x82\6\0\1\0\1+\1"), SUBACK) &&
+                   receives(publishers[1], "u"));
+    end();
+}
+
+/* ---- failures beside a healthy link ---- */
+
+static void messages_of_an_edge_server_outlast_an_election_at_the_hub(void)
+{
+    grow_to(3);
+    add_server("", EDGE);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    subscribe_and_leave(3, 's', SUBSCRIBE_T);
+    struct sim_client *c = log_in(3, 'p', false);
+    move_leader("$MQTT_msgs", 1);
+    for (const char *byte = "12345678"; *byte != '\0'; byte++) {
+        sim_server_run(servers[0], SECOND / 10);
+        if (*byte == '3')
+            sim_server_end(servers[1], SIM_END_KILL);
+        publish(c, TO("t", 1), *byte, 1);
+    }
+    sim_server_run(servers[0], 10 * SECOND);
+    CU_ASSERT_TRUE(receives(log_in(0, 's', true), "12345678") && receives(log_in(3, 's', true), "12345678"));
+    end();
+}
+
+/* ---- stores that something else has filled ---- */
+
+static void copies_of_the_values_of_a_hub_give_way_to_the_site(void)
+{
+    add_server("", PLAIN_HUB);
+    add_server("", "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 200K, domain: site }\n" LINK);
+    struct sim_client *hub = log_in(0, 'p', false), *site = log_in(1, 'p', false), *c = log_in(1, 'c', false);
+    sim_server_run(servers[0], 5 * SECOND);
+    for (const char *topic = "abcdefghijklmnopqrstuvwxyz"; *topic != '\0'; topic++)
+        publish(hub, (struct codec_mqtt_publish){.topic = slice_make(topic, 1), .qos = 1, .retain = true},
+                'x', 10000);
+    NEED(exchange(site, SLICE_LIT("\x82\6\0\1\0\1z\0"), SLICE_LIT("\x90")));
+    NEED(exchange(c, SLICE_LIT("\x82\6\0\1\0\1#\0"), SLICE_LIT("\x90")));
+    publish(log_in(1, 'n', false), TO("own", 1, .retain = true), 'x', 15000);
+    sim_client_close(c);
+    sim_server_run(servers[0], 30 * SECOND);
+    CU_ASSERT_TRUE(api_says("$JS.site.API.STREAM.INFO.$MQTT_rmsgs", "", "\"messages\":2,"));
+    CU_ASSERT_TRUE(api_says("$JS.API.STREAM.INFO.$MQTT_rmsgs", "", "\"messages\":27,"));
+    CU_ASSERT_TRUE(exchange(log_in(1, 'l', false), SUBSCRIBE_T, SLICE_LIT("\x90\3\0\1\1\x33")));
+    end();
+}
+
+static void an_edge_server_keeps_the_values_of_sleeping_sessions_current(void)
+{
+    struct sim_client *publishers[2];
+    open_hub_and_edge(publishers);
+    subscribe_and_leave(1, 's', SUBSCRIBE_T);
+    publish(publishers[0], TO("t", 1, .retain = true), '1', 1);
+    sim_server_run(servers[0], SECOND);
+    sim_server_end(servers[1], SIM_END_STOP);
+    publish(publishers[0], TO("t", 1, .retain = true), '2', 1);
+    sim_server_again(servers[1], config);
+    sim_server_run(servers[0], 700 * SECOND);
+    publish(publishers[0], TO("t", 1, .retain = true), '3', 1);
+    sim_server_run(servers[0], SECOND);
+    silence_link(true);
+    struct sim_client *c = log_in(1, 's', true);
+    CU_ASSERT_TRUE(receives(c, "123") && exchange(c, SUBSCRIBE_T, SUBACK) && receives(c, "3"));
+    end();
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(an_edge_server_gets_only_what_it_has_asked_for),
+    UNIT_TEST(a_hub_can_keep_its_sessions_on_an_edge_server),
+    UNIT_TEST(pulled_retained_messages_keep_to_the_permissions_of_the_link),
+    UNIT_TEST(retained_values_leave_room_for_logins_and_removals),
+    UNIT_TEST(a_value_from_an_outage_is_queued_once_in_each_domain),
+    UNIT_TEST(values_that_are_fetched_after_the_suback_arrive_as_retained),
+    UNIT_TEST(a_value_stays_replaced_after_its_successor_has_expired),
+    UNIT_TEST(an_upgrade_brings_no_deleted_value_back_to_its_server),
+    UNIT_TEST(messages_of_an_edge_server_outlast_an_election_at_the_hub),
+    UNIT_TEST(copies_of_the_values_of_a_hub_give_way_to_the_site),
+    UNIT_TEST(an_edge_server_keeps_the_values_of_sleeping_sessions_current),
+};
+
+UNIT_MAIN("MQTT, scripted edges", tests)
