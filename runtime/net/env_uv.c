@@ -42,8 +42,8 @@ struct job_queue {
 struct real_env {
     struct env base;
     struct disk *descriptors; /* owned here, because the owner of the env may replace base.disk */
-    atomic_int waits, yields;
-    struct job_queue compute, disk;
+    atomic_int yields;
+    struct job_queue compute, disk, waits;
 };
 
 struct real_loop {
@@ -655,8 +655,7 @@ static int real_pipe_addrs(struct env_pipe *ep, struct env_addr *local, struct e
 
 /* ---- jobs and names ---- */
 
-/* A job that waits for another machine has a thread of its own: the pool has but four. So has one that
- * yields: a thread that has stepped back may not step forward again. */
+/* A job that yields gets a new thread, because a thread cannot lower its nice value again. */
 struct real_aside {
     uv_async_t back;
     uv_thread_t thread;
@@ -668,8 +667,7 @@ static void aside_work(void *ctx)
 {
     use_c_locale();
     struct real_aside *a = ctx;
-    if (a->job.yields)
-        (void)!nice(YIELDS_NICE); /* of this thread; refused: it runs as others do */
+    (void)!nice(YIELDS_NICE); /* of this thread; refused: it runs as others do */
     a->job.work(a->job.ctx);
     uv_async_send(&a->back);
 }
@@ -710,7 +708,7 @@ static int job_aside(struct real_loop *r, const struct env_job *job, atomic_int 
     return rc;
 }
 
-/* A job in one of the two queues. */
+/* A job in one of the queues. */
 struct pooled_job {
     struct pool_task task; /* first */
     uv_async_t back;
@@ -725,7 +723,7 @@ static void pooled_job_run(struct pool_task *task)
 {
     struct pooled_job *j = CONTAINER_OF(task, struct pooled_job, task);
     /* A stopping loop cancels the jobs that have not begun: hundreds of hashes would hold up the end. */
-    if (!atomic_load(&j->loop->stopping))
+    if (j->queue == &j->loop->env->waits || !atomic_load(&j->loop->stopping))
         j->job.work(j->job.ctx);
     pthread_mutex_lock(&j->sending);
     uv_async_send(&j->back);
@@ -748,9 +746,9 @@ static void pooled_job_done(uv_async_t *back)
     j->job.done(j->job.ctx);
 }
 
-static int job_in_pool(struct real_loop *r, struct job_queue *queue, const struct env_job *job)
+static int job_in_pool(struct real_loop *r, struct job_queue *queue, int max, const struct env_job *job)
 {
-    bool room = atomic_fetch_add(&queue->count, 1) < JOBS_MAX;
+    bool room = atomic_fetch_add(&queue->count, 1) < max;
     struct pooled_job *j = room ? calloc(1, sizeof *j) : NULL;
     int rc = !room ? -EAGAIN : j == NULL ? -ENOMEM : uv_async_init(&r->uv, &j->back, pooled_job_done);
     if (j == NULL || rc < 0) {
@@ -774,12 +772,13 @@ static int real_job(struct env_loop *l, const struct env_job *job)
 {
     struct real_loop *r = loop_of(l);
     if (job->disk)
-        return job_in_pool(r, &r->env->disk, job);
-    if (job->waits)
-        return job_aside(r, job, &r->env->waits, WAITS_MAX);
+        return job_in_pool(r, &r->env->disk, JOBS_MAX, job);
+    if (job->waits) /* That pool has a thread for each job, so none delays another. */
+        return job->yields ? job_aside(r, job, &r->env->waits.count, WAITS_MAX)
+                           : job_in_pool(r, &r->env->waits, WAITS_MAX, job);
     if (job->yields)
         return job_aside(r, job, &r->env->yields, YIELDS_MAX);
-    return job_in_pool(r, &r->env->compute, job);
+    return job_in_pool(r, &r->env->compute, JOBS_MAX, job);
 }
 
 /* fe80::1%eth0: the resolver of the C library knows zones of link-local addresses alone. */
@@ -896,8 +895,9 @@ struct env *env_uv_new(void)
         return NULL;
     e->compute.pool = job_pool_new(COMPUTE_THREADS);
     e->disk.pool = job_pool_new(DISK_THREADS);
+    e->waits.pool = job_pool_new(WAITS_MAX);
     e->base.disk = e->descriptors = descriptors_new(disk_posix(), descriptors_for_files());
-    if (e->compute.pool == NULL || e->disk.pool == NULL || e->base.disk == NULL) {
+    if (e->compute.pool == NULL || e->disk.pool == NULL || e->waits.pool == NULL || e->base.disk == NULL) {
         env_uv_free(&e->base);
         return NULL;
     }
@@ -912,6 +912,7 @@ void env_uv_free(struct env *e)
         return;
     job_pool_free(CONTAINER_OF(e, struct real_env, base)->compute.pool);
     job_pool_free(CONTAINER_OF(e, struct real_env, base)->disk.pool);
+    job_pool_free(CONTAINER_OF(e, struct real_env, base)->waits.pool);
     descriptors_free(CONTAINER_OF(e, struct real_env, base)->descriptors);
     free(e);
 }

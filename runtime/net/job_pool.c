@@ -5,6 +5,9 @@
 #include <pthread.h>
 #include <stdbool.h>
 #include <stdlib.h>
+#include <time.h>
+
+enum { IDLE_SECONDS = 2 };
 
 struct job_pool {
     pthread_mutex_t lock;
@@ -12,28 +15,36 @@ struct job_pool {
     struct pool_task *first, **end;
     unsigned queued, idle, thread_count, threads_max;
     bool stopping;
-    pthread_t threads[];
+    /* The thread that has ended last. The next one to end joins it, or else job_pool_free. */
+    bool has_ended;
+    pthread_t ended;
 };
 
 struct job_pool *job_pool_new(unsigned threads_max)
 {
-    struct job_pool *p = calloc(1, sizeof *p + threads_max * sizeof p->threads[0]);
+    struct job_pool *p = calloc(1, sizeof *p);
     if (p == NULL)
         return NULL;
     pthread_mutex_init(&p->lock, NULL);
-    pthread_cond_init(&p->wake, NULL);
+    pthread_condattr_t monotonic;
+    pthread_condattr_init(&monotonic);
+    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
+    pthread_cond_init(&p->wake, &monotonic);
+    pthread_condattr_destroy(&monotonic);
     p->end = &p->first;
     p->threads_max = threads_max;
     return p;
 }
 
-/* Waits for a task. Returns NULL when the pool stops and none is left. */
+/* Waits for a task, under the lock. Returns NULL if there is none at the timeout or when the pool stops. */
 static struct pool_task *take(struct job_pool *p)
 {
-    pthread_mutex_lock(&p->lock);
+    struct timespec until;
+    clock_gettime(CLOCK_MONOTONIC, &until);
+    until.tv_sec += IDLE_SECONDS;
     p->idle++;
-    while (p->first == NULL && !p->stopping)
-        pthread_cond_wait(&p->wake, &p->lock);
+    for (int rc = 0; rc == 0 && p->first == NULL && !p->stopping;)
+        rc = pthread_cond_timedwait(&p->wake, &p->lock, &until);
     p->idle--;
     struct pool_task *t = p->first;
     if (t != NULL) {
@@ -41,15 +52,28 @@ static struct pool_task *take(struct job_pool *p)
         p->end = p->first == NULL ? &p->first : p->end;
         p->queued--;
     }
-    pthread_mutex_unlock(&p->lock);
     return t;
 }
 
 static void *serve(void *ctx)
 {
+    struct job_pool *p = ctx;
     use_c_locale();
-    for (struct pool_task *t; (t = take(ctx)) != NULL;)
+    pthread_mutex_lock(&p->lock);
+    for (struct pool_task *t; (t = take(p)) != NULL;) {
+        pthread_mutex_unlock(&p->lock);
         t->run(t);
+        pthread_mutex_lock(&p->lock);
+    }
+    bool joins = p->has_ended;
+    pthread_t previous = p->ended;
+    p->has_ended = true;
+    p->ended = pthread_self();
+    if (--p->thread_count == 0)
+        pthread_cond_broadcast(&p->wake);
+    pthread_mutex_unlock(&p->lock);
+    if (joins)
+        pthread_join(previous, NULL);
     return NULL;
 }
 
@@ -58,7 +82,8 @@ int job_pool_submit(struct job_pool *p, struct pool_task *t)
     int error = 0;
     pthread_mutex_lock(&p->lock);
     if (p->queued >= p->idle && p->thread_count < p->threads_max) {
-        error = pthread_create(&p->threads[p->thread_count], NULL, serve, p);
+        pthread_t thread;
+        error = pthread_create(&thread, NULL, serve, p);
         p->thread_count += error == 0;
     }
     if (p->thread_count > 0) {
@@ -80,9 +105,11 @@ void job_pool_free(struct job_pool *p)
     pthread_mutex_lock(&p->lock);
     p->stopping = true;
     pthread_cond_broadcast(&p->wake);
+    while (p->thread_count > 0)
+        pthread_cond_wait(&p->wake, &p->lock);
     pthread_mutex_unlock(&p->lock);
-    for (unsigned i = 0; i < p->thread_count; i++)
-        pthread_join(p->threads[i], NULL);
+    if (p->has_ended)
+        pthread_join(p->ended, NULL);
     pthread_cond_destroy(&p->wake);
     pthread_mutex_destroy(&p->lock);
     free(p);

@@ -2,7 +2,7 @@
  *
  * libuv's own pool does not serve: it has one queue, so a read would wait for every password hash before it,
  * and it belongs to the process, so its threads would outlive an embedded server. Threads are started when
- * needed, and end with the pool. Any thread may call. */
+ * needed, and end after two idle seconds or with the pool. Any thread may call. */
 #ifndef NET_JOB_POOL_H
 #define NET_JOB_POOL_H
 
