@@ -322,6 +322,18 @@ static void test_mirror_skips_only_what_was_acknowledged(void)
             "\"delivered\":{\"consumer_seq\":9,\"stream_seq\":9},\"ack_floor\":{\"stream_seq\":4}}");
     store_state(stream_store(w.rig.stream), &st);
     CU_ASSERT_EQUAL(st.last, 4);
+    CU_ASSERT_PTR_NULL(strstr(w.log, "can lose its backlog"));
+    stop(&w);
+}
+
+static void test_mirror_warns_of_a_durable_consumer_that_expires(void)
+{
+    struct world w;
+    start(&w, "\"mirror\":{\"name\":\"O\"}", "memory");
+    receive(&w, "r", "", NULL,
+            "{\"name\":\"c\",\"config\":{\"deliver_subject\":\"to\",\"ack_policy\":\"flow_control\","
+            "\"inactive_threshold\":5000000000}}");
+    CU_ASSERT_PTR_NOT_NULL(strstr(w.log, "can lose its backlog"));
     stop(&w);
 }
 
@@ -545,6 +557,7 @@ int main(int argc, char **argv)
         UNIT_TEST(test_lost_request_is_repeated_soon),
         UNIT_TEST(test_reset_consumer_is_asked_again),
         UNIT_TEST(test_mirror_skips_only_what_was_acknowledged),
+        UNIT_TEST(test_mirror_warns_of_a_durable_consumer_that_expires),
         UNIT_TEST(test_first_retry_comes_soon),
     };
     return unit_run("source_engine", tests, sizeof(tests) / sizeof(tests[0]), argc, argv);

@@ -419,6 +419,7 @@ static const struct codec_json_table refusal_table =
 struct made {
     slice deliver_subject;
     slice ack_policy;
+    int64_t inactive_threshold;
     uint64_t opt_start_seq;
     struct js_time opt_start_time;
     bool has_opt_start_time;
@@ -426,6 +427,7 @@ struct made {
 static const struct codec_json_field made_rows[] = {
     FIELD(struct made, deliver_subject, CODEC_JSON_T_STRING, KEEP),
     FIELD(struct made, ack_policy, CODEC_JSON_T_STRING, KEEP),
+    FIELD(struct made, inactive_threshold, CODEC_JSON_T_INT, KEEP),
     FIELD(struct made, opt_start_seq, CODEC_JSON_T_UINT, KEEP),
     FIELD_TIME(struct made, opt_start_time),
 };
@@ -567,6 +569,19 @@ static bool awaits_first_match(const struct upstream *in)
            facts_get(stream_facts(in->all->options.stream), FACT_ORIGIN, SLICE_EMPTY) != NULL;
 }
 
+/* An older origin gives even a durable consumer its consumer_limits.inactive_threshold. */
+static void warn_of_expiry(const struct upstream *in, const struct answer *a)
+{
+    const struct sourcing *s = in->all;
+    if (takes_acks(a) && !in->acknowledges && a->config.inactive_threshold > 0)
+        source_log(
+            s, 2,
+            "JetStream stream '%.*s > %.*s' can lose its backlog in an outage, because its consumer on "
+            "'%.*s' has an inactive_threshold",
+            (int)s->account.len, (const char *)s->account.ptr, (int)s->config->name.len,
+            (const char *)s->config->name.ptr, (int)in->config->name.len, (const char *)in->config->name.ptr);
+}
+
 static void run(struct upstream *in, const struct answer *a, int64_t now)
 {
     uint64_t start = awaits_first_match(in) ? 0 : start_of(a);
@@ -595,6 +610,7 @@ static void run(struct upstream *in, const struct answer *a, int64_t now)
     in->renamed = false;
     if (in->acknowledges && !takes_acks(a)) /* The origin has limits retention now. */
         remove_consumer(in, in->all->config, in->shares_origin);
+    warn_of_expiry(in, a);
     in->acknowledges = takes_acks(a);
     in->start = start < in->start ? start : in->start;
     in->unrecorded = true;
