@@ -80,10 +80,13 @@ void codec_json_array_end(struct codec_json_writer *w)
 /* How many bytes at the front of s stand for themselves. */
 static size_t verbatim(const struct codec_json_writer *w, slice s)
 {
+    enum { ALWAYS = 1, HTML = 2 };
+    static const uint8_t escaped[128] = {
+        ['"'] = ALWAYS, ['\\'] = ALWAYS, ['<'] = HTML, ['>'] = HTML, ['&'] = HTML};
+    const unsigned mask = w->keep_html ? ALWAYS : ALWAYS | HTML;
     for (size_t i = 0; i < s.len; i++) {
         uint8_t c = s.ptr[i];
-        bool html = c == '<' || c == '>' || c == '&';
-        if (c < 0x20 || c >= 0x80 || c == '"' || c == '\\' || (html && !w->keep_html))
+        if (c < 0x20 || c >= 0x80 || (escaped[c] & mask) != 0)
             return i;
     }
     return s.len;

@@ -336,13 +336,16 @@ static void grow_root(struct subject_tree *t, struct subject_node *right, struct
 /* As slice_cmp. Subjects are short, and the call of memcmp would cost more than the comparison. */
 static inline int compare(slice a, slice b)
 {
-    size_t at = 0;
-    for (size_t shorter = a.len < b.len ? a.len : b.len; at + 8 <= shorter; at += 8) {
+    size_t shorter = a.len < b.len ? a.len : b.len;
+    if (shorter < 8)
+        return slice_cmp(a, b);
+    for (size_t next = 0; next < shorter; next += 8) {
+        size_t at = next + 8 <= shorter ? next : shorter - 8; /* The last word overlaps equal bytes. */
         uint64_t x = get_u64(a.ptr + at), y = get_u64(b.ptr + at);
         if (x != y)
             return __builtin_bswap64(x) < __builtin_bswap64(y) ? -1 : 1;
     }
-    return slice_cmp(slice_from(a, at), slice_from(b, at));
+    return (a.len > b.len) - (a.len < b.len);
 }
 
 /* Returns how many of the node's items are not after the subject. Sets *equal if one of them has it. */

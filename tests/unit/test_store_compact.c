@@ -132,6 +132,21 @@ static void test_the_owner_reads_nothing(void)
     }
 }
 
+static void test_a_block_that_is_about_to_expire_is_not_compacted(void)
+{
+    for (int expires = 0; expires < 2; expires++) {
+        start(1, LARGE, false, false);
+        rig.o.limits.max_age_ns = expires ? SECOND / 2 : 60 * SECOND;
+        CU_ASSERT_EQUAL(store_update(rig.s, &rig.o.limits, SLICE_EMPTY, FIXTURE_NOW), STORE_OK);
+        append(5 * PER_BLOCK / 2);
+        remove_range(1, 3 * PER_BLOCK / 4, 0, STORE_REMOVE);
+        uint64_t before = file_bytes(rig.s);
+        finish_maintenance();
+        CU_ASSERT_EQUAL(file_bytes(rig.s) < before - BLOCK / 2, !expires);
+        check_and_stop();
+    }
+}
+
 /* The result has messages that are removed before it is applied: the first ones, the last ones, or all. Their
  * tombstones must outlive the compaction of the blocks that hold them. */
 static void test_removals_after_the_job(void)
@@ -343,6 +358,7 @@ static void test_union_of_a_part(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(test_the_owner_reads_nothing),
+    UNIT_TEST(test_a_block_that_is_about_to_expire_is_not_compacted),
     UNIT_TEST(test_removals_after_the_job),
     UNIT_TEST(test_earlier_writes_are_durable_before_the_replacement),
     UNIT_TEST(test_a_block_of_tombstones),

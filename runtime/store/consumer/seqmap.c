@@ -34,6 +34,10 @@ static inline size_t leaf_from(const struct seqmap *m, uint64_t key)
         return 0;
     if (last_key(m->leaves[high - 1]) < key)
         return high;
+    uint64_t without_gaps = 1 + (key - last_key(m->leaves[0]) - 1) / LEAF_MAX;
+    if (without_gaps < high && last_key(m->leaves[without_gaps - 1]) < key &&
+        key <= last_key(m->leaves[without_gaps]))
+        return (size_t)without_gaps;
     while (low < high) {
         size_t mid = low + (high - low) / 2;
         if (last_key(m->leaves[mid]) < key)
@@ -53,6 +57,9 @@ static inline size_t entry_from(const struct seqmap_leaf *leaf, uint64_t key)
         return 0;
     if (last_key(leaf) < key)
         return high;
+    uint64_t without_gaps = key - leaf->entries[0].key;
+    if (without_gaps < high && leaf->entries[without_gaps].key == key)
+        return (size_t)without_gaps;
     while (low < high) {
         size_t mid = (low + high) / 2;
         if (leaf->entries[mid].key < key)

@@ -61,6 +61,14 @@ static bool is_being_evicted(const struct block *b, int64_t now)
            (fs->written != fs->idle_mark || now - fs->idle_since < MINOR_APART);
 }
 
+/* Returns true if max_age removes the rest of the block within a second. A TTL can exempt a message. */
+static bool is_expiring(const struct block *b, int64_t now)
+{
+    const struct file_store *fs = b->fs;
+    return fs->limits.max_age_ns > 0 && !fs->limits.allow_ttl &&
+           b->last_ts <= now + MINOR_APART - fs->limits.max_age_ns;
+}
+
 /* Returns true if the block is to be compacted now. Minor compactions are done once a second. */
 static bool compaction_is_due(struct file_store *fs, const struct block *b, int64_t now)
 {
@@ -69,7 +77,8 @@ static bool compaction_is_due(struct file_store *fs, const struct block *b, int6
     if (b->msgs == 0 || !is_minor(b))
         return true;
     /* The copy must not take the headroom from the acks that are emptying the block. */
-    if (is_being_evicted(b, now) || !storage_has_room(storage_of(fs->host.port), b->bytes))
+    if (is_being_evicted(b, now) || is_expiring(b, now) ||
+        !storage_has_room(storage_of(fs->host.port), b->bytes))
         return false;
     if (fs->minor_at != 0 && now > fs->minor_at && now - fs->minor_at < MINOR_APART)
         return false;

@@ -133,7 +133,7 @@ enum salvage_rc salvage_next(struct salvage *s, struct record *r, size_t *place,
     }
     if (next == until && hopped > 0 && hopped < s->len) {
         /* One damaged record at a time: the next may be reported by itself. */
-        struct record bad;
+        struct record bad = {0};
         record_peek(s->bytes + at, s->len - at, &bad);
         next = at + bad.size;
     }
