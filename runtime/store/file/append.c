@@ -111,7 +111,8 @@ static enum store_rc make_room(struct file_store *fs, size_t n, struct block **o
         if (b->image != NULL && b->image->buf->cap >= TAIL_ROOM && n < TAIL_ROOM &&
             cache_affords(fs->host.cache, TAIL_ROOM))
             room = TAIL_ROOM;
-        bool keeps_messages = b->msgs > 0;
+        /* A compaction would discard the draft, and the next block is likely to fare as this one has. */
+        bool keeps_messages = b->msgs > 0 && (b->deleted.count == 0 || b->bytes >= b->raw / 2);
         b = last_block(fs);
         if (keeps_messages)
             draft_begin(b);
