@@ -210,10 +210,12 @@ static enum store_rc restore_last(struct file_store *fs, const struct store_stat
 }
 
 /* Returns the time for a recovery's expiry. After a crash the last message may lack its deferrable notes
- * (store/notes.h), so it stays until the owner has read it and sets the limits. */
+ * (store/notes.h), so it stays until the owner has read it and sets the limits. The store commands open a
+ * stream at INT64_MIN, when nothing has expired. */
 static int64_t expiry_time(struct file_store *fs, int64_t now)
 {
     bool spares_last = fs->generation == 0 && !fs->from_index && fs->msg_count > 0 &&
+                       now >= INT64_MIN + fs->limits.max_age_ns &&
                        fs->last_ts <= now - fs->limits.max_age_ns && notes_may_exist(fs);
     return spares_last ? fs->last_ts + fs->limits.max_age_ns - 1 : now;
 }
