@@ -16,6 +16,8 @@
 #include <errno.h>
 #include <stdio.h>
 
+#define DEFERRED_MAX ((size_t)32 << 20)
+
 struct restore {
     struct restore_options opt;
     struct disk *disk;
@@ -27,6 +29,7 @@ struct restore {
     uint64_t next;                /* sequence */
     uint64_t since;               /* bytes stored since the last commit */
     uint64_t to_divert, diverted; /* bytes */
+    struct byte_buf deferred;     /* names and JSON of the consumers that are not written yet */
     bool has_sources;
     bool in_place;
 };
@@ -61,6 +64,7 @@ void restore_free(struct restore *r)
     if (!r->in_place)
         files_remove_tree(r->disk, r->opt.staging);
     backup_reader_free(&r->reader);
+    buf_free(&r->deferred);
     free(r);
 }
 
@@ -212,9 +216,8 @@ static enum store_rc write_consumer(struct restore *r, slice name, slice config,
     return rc;
 }
 
-static enum store_rc take_consumer(void *ctx, slice name, slice json)
+static enum store_rc restore_consumer(struct restore *r, slice name, slice json)
 {
-    struct restore *r = ctx;
     slice config;
     struct consumer_state state = {0};
     enum store_rc rc = is_name(name) ? backup_get_consumer(json, &config, &state) : STORE_CORRUPT;
@@ -225,6 +228,32 @@ static enum store_rc take_consumer(void *ctx, slice name, slice json)
                           : backup_reader_fail(&r->reader, rc, "error restoring consumer [\"%.*s\"]: %s",
                                                (int)(name.len < 128 ? name.len : 128),
                                                (const char *)slice_ptr(name), store_rc_text(rc));
+}
+
+static enum store_rc restore_deferred(struct restore *r)
+{
+    enum store_rc rc = STORE_OK;
+    for (struct byte_reader in = byte_reader_of(buf_view(&r->deferred));
+         rc == STORE_OK && reader_left(&in) > 0;) {
+        slice name = take_bytes(&in, take_uv(&in));
+        rc = restore_consumer(r, name, take_bytes(&in, take_uv(&in)));
+    }
+    buf_free(&r->deferred);
+    return rc;
+}
+
+/* Each consumer costs several fsyncs, and a chunk can hold thousands. They are written at the end, because
+ * clients wait long only for the last reply. */
+static enum store_rc take_consumer(void *ctx, slice name, slice json)
+{
+    struct restore *r = ctx;
+    buf_uv(&r->deferred, name.len);
+    buf_slice(&r->deferred, name);
+    buf_uv(&r->deferred, json.len);
+    buf_slice(&r->deferred, json);
+    if (r->deferred.failed)
+        return STORE_NO_MEMORY;
+    return r->deferred.len > DEFERRED_MAX ? restore_deferred(r) : STORE_OK;
 }
 
 static enum store_rc skip_to(struct restore *r, uint64_t seq, int64_t ts)
@@ -452,6 +481,8 @@ static enum store_rc move_into_place(struct restore *r)
 enum store_rc restore_finish(struct restore *r)
 {
     enum store_rc rc = backup_reader_finish(&r->reader);
+    if (rc == STORE_OK)
+        rc = restore_deferred(r);
     if (rc == STORE_OK)
         rc = r->reader.form == BACKUP_TAR ? check_tar(r) : admit_more(r);
     if (rc == STORE_OK && r->reader.form == BACKUP_ARCHIVE && r->reader.state.last >= r->next)

@@ -27,6 +27,7 @@ struct rig {
     struct store_host host;
     uint64_t admit_msgs, admit_bytes; /* the last that was asked for */
     uint64_t admit_below;             /* bytes; 0: all */
+    uint64_t changes_while_fed;       /* calls that changed the disk in the last restore_feed */
     char why[256];
 };
 
@@ -107,7 +108,9 @@ static inline enum store_rc restore(struct rig *r, const struct byte_buf *plain)
     r->why[0] = 0;
     enum store_rc rc = restore_new(&o, &re);
     if (rc == STORE_OK) {
+        uint64_t before = sim_disk_counts(r->sim)->changing;
         rc = restore_feed(re, slice_make(packed, len));
+        r->changes_while_fed = sim_disk_counts(r->sim)->changing - before;
         rc = rc == STORE_OK ? restore_finish(re) : rc;
         snprintf(r->why, sizeof r->why, "%s", restore_why(re));
         CU_ASSERT_EQUAL(rc == STORE_OK, r->why[0] == 0);

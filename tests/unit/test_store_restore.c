@@ -285,12 +285,39 @@ static void test_gap_within_a_block(void)
     }
 }
 
+/* Clients wait only a few seconds for the reply to a chunk, and one chunk can hold thousands of consumers. */
+static void test_consumers_do_not_delay_a_chunk(void)
+{
+    enum { CONSUMERS = 200 };
+    struct rig r;
+    struct byte_buf b = {0};
+    char name[64], json[200];
+    start(&r, 1);
+    head(&b, 1, 1);
+    snprintf(json, sizeof json, CONSUMER, "{\"ack_policy\":\"explicit\"}");
+    for (unsigned i = 0; i < CONSUMERS; i++) {
+        snprintf(name, sizeof name, "consumers/c%u", i);
+        entry(&b, slice_str(name), 0, json);
+    }
+    entry(&b, SLICE_LIT("a"), 1, "x");
+    entry(&b, SLICE_EMPTY, 0, "");
+    CU_ASSERT_EQUAL(restore(&r, &b), STORE_OK);
+    CU_ASSERT(r.changes_while_fed < CONSUMERS);
+    cut_power(&r);
+    for (unsigned i = 0; i < CONSUMERS; i++) {
+        snprintf(name, sizeof name, DIR "/obs/c%u/o.dat", i);
+        CU_ASSERT(exists(&r, name));
+    }
+    buf_free(&b);
+    stop(&r);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(test_extended_headers),   UNIT_TEST(test_bad_extended_headers),
     UNIT_TEST(test_sizes_that_lie),     UNIT_TEST(test_subjects_that_cannot_be),
     UNIT_TEST(test_far_sequences),      UNIT_TEST(test_names_in_a_configuration),
     UNIT_TEST(test_any_bytes),          UNIT_TEST(test_parts_of_a_consumer),
-    UNIT_TEST(test_gap_within_a_block),
+    UNIT_TEST(test_gap_within_a_block), UNIT_TEST(test_consumers_do_not_delay_a_chunk),
 };
 
 UNIT_MAIN("store restore", tests)
