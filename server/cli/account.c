@@ -210,10 +210,28 @@ static void refuse_existing(struct account_streams all)
                  CLI_S(json_get_list(names, "")));
 }
 
+/* With a mistyped name, --replace would delete the stream that was to be kept. */
+static void check_skipped(const char *directory, struct account_streams all)
+{
+    const char *name;
+    for (size_t i = 0; (name = flag_text_at("skip", i)) != NULL; i++) {
+        bool known = name_is_token(name) && path_exists(path_in(directory, name));
+        for (size_t k = 0; !known && k < all.count; k++) /* Its directory may be lost. */
+            known = name[0] != '\0' && slice_eq_str(json_get_text(all.items[k].record, "next"), name);
+        for (struct json_walk w = json_walk_of(stream_names()); !known && json_next(&w);)
+            known = slice_eq_str(json_get_text(w.value, ""), name);
+        if (!known)
+            cli_fail(CLI_NOT_FOUND,
+                     "--skip %s names no stream of the backup or the account; nothing was changed", name);
+    }
+}
+
 static void run_account_restore(void)
 {
     struct account_streams all = account_files_open(operand(0));
     size_t step = 0, restored = 0;
+    if (flag_on("replace"))
+        check_skipped(operand(0), all);
     find_existing(all);
     for (size_t i = 0; i < all.count; i++) {
         choose_config(&all.items[i]);

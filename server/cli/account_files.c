@@ -65,6 +65,15 @@ static void check_removable(const char *stream)
     }
 }
 
+/* In an account's backup, each directory has its stream's name, also if another tool has written it. */
+static void refuse_separate_backup(const char *directory, const char *name)
+{
+    const char *stream = path_in(directory, name);
+    if (!path_exists(path_in(stream, RECORD)) && path_exists(path_in(stream, BACKUP_METADATA)) &&
+        !slice_eq_str(backup_open(stream).name, name))
+        cli_fail(CLI_FAILED, "%s is no part of an account's backup: use another directory", stream);
+}
+
 static void remove_streams(const char *directory)
 {
     for (const char **name = list_streams(directory); *name != NULL; name++) {
@@ -114,8 +123,10 @@ const char *account_files_begin(const char *directory)
     refuse_stream_backup(directory);
     finish_replacing(directory);
     const char **earlier = list_streams(directory);
-    for (const char **name = earlier; *name != NULL; name++)
+    for (const char **name = earlier; *name != NULL; name++) {
         check_removable(path_in(directory, *name));
+        refuse_separate_backup(directory, *name);
+    }
     if (*earlier != NULL)
         output_confirm("replace the backup in %s", directory);
     path_check(make_path(writing, 0700), "create", writing);

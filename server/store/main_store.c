@@ -231,7 +231,7 @@ static bool take_option(struct tool *t, int option, const char *value)
         return true;
     case STREAM:
         t->tree.stream = value;
-        return true;
+        return value[0] != '\0';
     case SUBJECT:
         t->subject = slice_str(value);
         return true;

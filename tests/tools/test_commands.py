@@ -570,6 +570,31 @@ def test_account_restore_beside_existing_streams(p):
     assert "A: was restored already, and has 4 messages\n[2/2] B: 3" in p.run("account", "restore", "b", "--skip", "C")
 
 
+def test_mistaken_names_delete_nothing(p):
+    small_account(p)
+    created = p.json("stream", "info", "A")["created"]
+    assert "--skip a" in p.run("account", "restore", "b", "--replace", "-f", "--skip", "a", code=NOT_FOUND)
+    assert p.json("stream", "info", "A")["created"] == created
+    p.run("stream", "backup", "A", "days/monday")
+    assert "days/monday" in p.run("account", "backup", "days", "-f", code=REFUSED)
+    p.run("stream", "verify", "days/monday")
+
+
+def test_store_commands_expire_nothing_after_a_crash(p):
+    p.program = MIDGE
+    server = p.serve("jetstream { store_dir: js }")[0]
+    p.run("stream", "add", "S", "--max-age", "1d")
+    p.run("pub", "-J", "S", "m", "--count", "5", "-H", "Nats-Msg-Id: {{Count}}")
+    server.kill()
+    server.wait()
+    p.run("store", "repair", "js", "repaired")
+    assert subprocess.run([MIDGE, "store", "move-account", "js", "$G", "APP", "--stream", ""], cwd=p.dir,
+                          capture_output=True).returncode == 1
+    p.run("store", "move-account", "js", "$G", "APP")
+    for store in "repaired", "js":
+        assert len(p.run("store", "dump", store).splitlines()) == 5
+
+
 def test_replace_checks_before_it_deletes(p):
     small_account(p)
     created = p.json("stream", "info", "A")["created"]
