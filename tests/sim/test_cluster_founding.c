@@ -666,6 +666,27 @@ static void a_restore_outlasts_a_crash_in_its_first_election(void)
     }
 }
 
+/* A watcher's consumer has one replica in memory, and ends with its server. */
+static void a_backup_goes_without_lost_watchers(void)
+{
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3") && rig_publish(&rig, 0, 1, MESSAGES, 1, 20));
+    for (unsigned i = 0; i < 12; i++)
+        CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.CREATE.S",
+                             "{\"stream_name\":\"S\",\"config\":{\"num_replicas\":1,\"mem_storage\":true,"
+                             "\"ack_policy\":\"none\",\"inactive_threshold\":300000000000}}",
+                             "num_pending"));
+    CU_ASSERT_FATAL(rig_lead(&rig, 0) && rig_lead_meta(&rig, 0));
+    rig_kill(&rig, 2);
+    struct sim_client *c = rig_client(&rig, 0, false);
+    sim_client_send(rig_client(&rig, 0, false), "SUB chunks 2\r\n");
+    sim_client_send(c, "SUB $JS.EVENT.ADVISORY.STREAM.SNAPSHOT_COMPLETE.S 3\r\n");
+    send_request(c, "$JS.API.STREAM.SNAPSHOT.S", "{\"deliver_subject\":\"chunks\"}");
+    sim_client_expect(c, "snapshot_complete");
+    CU_ASSERT_PTR_NULL(strstr(sim_client_expect(c, "\r\n"), "failed to get"));
+    rig_close(&rig);
+}
+
 /* The server that gets the backup is cut off before it can campaign, and the two empty replicas restart. */
 static void only_the_restored_copy_leads_after_a_restart(void)
 {
@@ -734,6 +755,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_crash_after_a_restore_keeps_the_stream),
     UNIT_TEST(a_restore_outlasts_a_crash_in_its_first_election),
     UNIT_TEST(a_crash_leaves_all_of_a_restore_or_nothing),
+    UNIT_TEST(a_backup_goes_without_lost_watchers),
     UNIT_TEST(only_the_restored_copy_leads_after_a_restart),
     UNIT_TEST(a_failed_update_spares_a_new_consumer),
 };

@@ -5,14 +5,38 @@
 /* The body of a query for a consumer's whole state. A server that does not know it replies with the info. */
 #define STATE_QUERY "{\"midge_state\":true}"
 
+/* A backup goes without a consumer that was deleted meanwhile, or that cannot outlive its server and keeps no
+ * message, like a watcher's. */
+static bool is_dispensable(const struct asset_stream *s, const char *name)
+{
+    const struct consumer_assignment *k = meta_engine_consumer(s, slice_str(name));
+    return k == NULL || (k->config.durable_name.len == 0 && k->config.mem_storage &&
+                         k->group.peers.count == 1 && s->now->config.retention == RETENTION_LIMITS);
+}
+
+static void drop_dispensable(struct js_saved_consumer **at, const struct asset_stream *s)
+{
+    for (struct js_saved_consumer *k; s != NULL && (k = *at) != NULL;) {
+        if (k->known || !is_dispensable(s, k->name)) {
+            at = &k->next;
+            continue;
+        }
+        *at = k->next;
+        k->next = NULL;
+        js_saved_free(k);
+    }
+}
+
 /* Starts the backup with the states that are known by now. */
 static void run(void *ctx)
 {
     struct clustered_query *b = ctx;
-    struct js_node *n = b->clustered->node;
-    const struct js_task_extras with = {.saved = b->consumers};
+    struct js_clustered *c = b->clustered;
+    struct js_task_extras with = {.saved = b->consumers};
     b->consumers = NULL;
-    js_task_start(n, js_clustered_query_free(b), &with);
+    struct js_task *t = js_clustered_query_free(b);
+    drop_dispensable(&with.saved, c->ended ? NULL : meta_engine_stream(c->table, t->account, t->stream));
+    js_task_start(c->node, t, &with);
 }
 
 /* Queries the consumer's leader, unless its only replica is on this server. */
