@@ -1,6 +1,7 @@
 /* The storage that servers and accounts report equals what their streams hold, also when messages expire
  * while servers are down. An account's limit holds for all servers together. */
 #include "sim/cluster_rig.h"
+#include "sim/rng.h"
 #include "unit.h"
 
 #include <stdlib.h>
@@ -173,6 +174,154 @@ static void a_flat_limit_counts_every_replica_at_once(void)
     rig_close(&rig);
 }
 
+/* A stream that discards old messages keeps accepting bursts if its max_bytes fit what other streams leave of
+ * the quota. If they do not, the quota holds. */
+static void play_full_stream(uint64_t seed)
+{
+    struct rng rng = rng_make(seed, 0);
+    unsigned replicas = seed % 2 == 0 ? 1 : 3, most = LIMIT / replicas - (unsigned)rng_below(&rng, 50);
+    const char *storage = seed / 2 % 2 == 0 ? "file" : "memory";
+    char config[128];
+    open_limited();
+    snprintf(
+        config, sizeof config,
+        "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":%u,\"max_bytes\":%u,\"storage\":\"%s\"}",
+        replicas, most, storage);
+    create("A", 1, storage);
+    CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.STREAM.CREATE.S", config, "\"created\""));
+    for (uint64_t sent = 0, burst; sent < 300; sent += burst) {
+        burst = 1 + rng_below(&rng, 60);
+        CU_ASSERT_FATAL(
+            rig_publish(&rig, (unsigned)rng_below(&rng, SERVERS), sent + 1, sent + burst, 1, BODY));
+        rig_run(&rig, rng_between(&rng, 0, RIG_SECOND));
+    }
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.PURGE.S", "{\"keep\":5}", "\"success\":true"));
+    rig_run(&rig, RIG_SECOND);
+    CU_ASSERT(fill_up("A") > 0);
+    rig_run(&rig, RIG_SECOND);
+    CU_ASSERT_EQUAL(fill_up("s.0"), 0);
+    rig_close(&rig);
+}
+
+static void a_stream_as_large_as_the_quota_keeps_discarding(void)
+{
+    for (uint64_t seed = 0; seed < 4; seed++)
+        play_full_stream(seed);
+}
+
+/* ---- reservations ---- */
+
+/* Creates or updates the stream R<n>, and returns whether that was accepted. */
+static bool reserve(const char *call, unsigned n, bool memory, unsigned replicas, uint64_t bytes)
+{
+    char subject[64], config[128];
+    snprintf(subject, sizeof subject, "$JS.API.STREAM.%s.R%u", call, n);
+    snprintf(config, sizeof config,
+             "{\"name\":\"R%u\",\"storage\":\"%s\",\"num_replicas\":%u,\"max_bytes\":%llu}", n,
+             memory ? "memory" : "file", replicas, (unsigned long long)bytes);
+    bool accepted =
+        strstr(rig_request(&rig, 0, false, subject, config, 5 * RIG_SECOND), "\"created\"") != NULL;
+    CU_ASSERT(accepted || strstr(rig.reply, "insufficient") != NULL);
+    return accepted;
+}
+
+struct reservation {
+    unsigned replicas; /* 0: the stream does not exist */
+    unsigned servers;  /* a bit set */
+    uint64_t bytes;
+};
+
+enum { RESERVATIONS = 5 };
+
+static unsigned servers_of(unsigned n)
+{
+    char text[64];
+    unsigned servers = 0;
+    snprintf(text, sizeof text, "$JS.API.STREAM.INFO.R%u", n);
+    CU_ASSERT_FATAL(rig_await(&rig, 0, text, "", "\"leader\":\"s"));
+    for (unsigned i = 0; i < SERVERS; i++) {
+        snprintf(text, sizeof text, "\"s%u\"", i + 1);
+        servers |= strstr(rig.reply, text) != NULL ? 1u << i : 0;
+    }
+    return servers;
+}
+
+static uint64_t reserved_on(const struct reservation all[RESERVATIONS], unsigned server)
+{
+    uint64_t sum = 0;
+    for (unsigned n = 0; n < RESERVATIONS; n++)
+        sum += (all[n].servers >> server & 1) * all[n].bytes;
+    return sum;
+}
+
+/* Returns whether stream `n` has room to become `next`: on all its servers, and on enough of them. */
+static bool has_room(const struct reservation all[RESERVATIONS], unsigned n, struct reservation next,
+                     uint64_t capacity)
+{
+    unsigned servers = 0;
+    for (unsigned i = 0; i < SERVERS; i++) {
+        bool holds = all[n].servers >> i & 1;
+        if (reserved_on(all, i) - (holds ? all[n].bytes : 0) + next.bytes <= capacity)
+            servers++;
+        else if (holds)
+            return false;
+    }
+    return servers >= next.replicas;
+}
+
+/* Creates, resizes and scales streams at random. A request succeeds exactly if the servers have room, and
+ * each server reports what its own streams reserve. */
+static void play_reservations(uint64_t seed)
+{
+    struct rng rng = rng_make(seed, 0);
+    struct reservation all[RESERVATIONS] = {{0}};
+    bool memory = seed % 2 == 0;
+    uint64_t capacity = memory ? 64000000 : 1000000000;
+    rig_open(&rig, seed, SERVERS, "");
+    for (unsigned step = 0; step < 25; step++) {
+        unsigned n = (unsigned)rng_below(&rng, RESERVATIONS);
+        struct reservation next = all[n];
+        bool is_new = next.replicas == 0, scales = rng_chance(&rng, 0.4);
+        if (is_new || scales)
+            next.replicas = 1 + (unsigned)rng_below(&rng, SERVERS);
+        if (is_new || !scales)
+            next.bytes = capacity / 10 * (1 + rng_below(&rng, 7));
+        bool accepted = reserve(is_new ? "CREATE" : "UPDATE", n, memory, next.replicas, next.bytes);
+        CU_ASSERT_EQUAL(accepted, has_room(all, n, next, capacity));
+        rig_run(&rig, 15 * RIG_SECOND); /* The change is complete, and the servers have reported it. */
+        if (accepted) {
+            next.servers = servers_of(n);
+            all[n] = next;
+        }
+        for (unsigned i = 0; i < SERVERS; i++) {
+            const char *key = memory ? "\"reserved_memory\":" : "\"reserved_storage\":";
+            CU_ASSERT_EQUAL(number(rig_monitor(&rig, i, "JSZ"), "\"data\":", key), reserved_on(all, i));
+        }
+    }
+    rig_close(&rig);
+}
+
+static void each_server_reserves_for_its_own_streams(void)
+{
+    for (uint64_t seed = 1; seed <= 4; seed++)
+        play_reservations(seed);
+}
+
+static void streams_can_shrink_toward_a_lowered_quota(void)
+{
+    rig_open(&rig, 1, SERVERS, "");
+    CU_ASSERT(reserve("CREATE", 0, false, 3, 90000) && reserve("CREATE", 1, false, 1, 90000));
+    rig.limits = "{max_store: 40000}";
+    for (unsigned i = 0; i < SERVERS; i++)
+        CU_ASSERT_FATAL(rig_reload(&rig, i));
+    rig_run(&rig, 2 * RIG_SECOND);
+    CU_ASSERT_FALSE(reserve("UPDATE", 1, false, 1, 90001));
+    CU_ASSERT_FALSE(reserve("UPDATE", 1, false, 2, 90000));
+    CU_ASSERT(reserve("UPDATE", 1, false, 1, 10000));
+    CU_ASSERT(reserve("UPDATE", 0, false, 1, 90000));
+    rig_close(&rig);
+}
+
 static void api_errors_are_summed_over_the_servers(void)
 {
     rig_open(&rig, 1, SERVERS, "");
@@ -207,6 +356,8 @@ static void an_evacuation_adds_no_usage(void)
 }
 
 static const struct unit_test tests[] = {
+    UNIT_TEST(each_server_reserves_for_its_own_streams),
+    UNIT_TEST(streams_can_shrink_toward_a_lowered_quota),
     UNIT_TEST(an_evacuation_adds_no_usage),
     UNIT_TEST(api_errors_are_summed_over_the_servers),
     UNIT_TEST(a_limit_holds_for_streams_on_different_servers),
@@ -214,5 +365,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_single_replica_expires_messages_as_it_opens),
     UNIT_TEST(one_replica_of_three_was_down),
     UNIT_TEST(all_replicas_were_down),
+    UNIT_TEST(a_stream_as_large_as_the_quota_keeps_discarding),
 };
 UNIT_MAIN("usage after stops and crashes", tests)

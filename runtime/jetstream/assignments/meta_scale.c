@@ -230,6 +230,27 @@ static bool check_tier(const struct change *c)
     return true;
 }
 
+/* A larger reservation must fit the servers that keep the stream. Placement has checked those that it adds.
+ */
+static bool check_room(const struct change *c, const struct asset_group *next)
+{
+    int64_t more = stream_reserved_bytes(c->next) - stream_reserved_bytes(&c->old->config);
+    bool memory = c->next->storage == STORE_MEMORY;
+    const struct peer_set before = present(c->old);
+    const struct codec_json_strings *after = group_target(next);
+    for (size_t i = 0; more > 0 && i < after->count; i++) {
+        const struct placement_member *m = placement_member(&c->lead->placement_view, after->items[i]);
+        if (m == NULL || m->peer == NULL || !peer_set_has(&before, after->items[i]))
+            continue;
+        int64_t most = memory ? m->peer->max_memory : m->peer->max_storage; /* 0: not reported yet */
+        uint64_t promised = memory ? m->promised_memory : m->promised_storage;
+        if (most > 0 && (more > most || promised > (uint64_t)(most - more)))
+            return js_fail(c->failure,
+                           memory ? JS_ERR_MEMORY_RESOURCES_EXCEEDED : JS_ERR_STORAGE_RESOURCES_EXCEEDED);
+    }
+    return true;
+}
+
 bool meta_lead_update_stream(struct meta_lead *l, const struct meta_request *req,
                              const struct stream_config *next, struct js_failure *f)
 {
@@ -251,7 +272,7 @@ bool meta_lead_update_stream(struct meta_lead *l, const struct meta_request *req
     a.config = *next;
     a.sync = s->now->sync;
     a.group = *regroup_done(&c.builder);
-    return lead_propose_stream(l, META_UPDATE_STREAM, &a, f);
+    return check_room(&c, &a.group) && lead_propose_stream(l, META_UPDATE_STREAM, &a, f);
 }
 
 /* ---- consumers ---- */

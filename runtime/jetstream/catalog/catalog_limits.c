@@ -183,6 +183,9 @@ bool meta_check_growth(const struct meta_account *a, const struct stream_config 
         return js_fail(f, JS_ERR_MAXIMUM_STREAMS_LIMIT);
     int64_t taken = add(others.bytes, counted(a, c->num_replicas, c->max_bytes - more));
     int64_t on_disk = stream_reserved_bytes(c) - stream_reserved_bytes(old);
+    /* An update that takes nothing more passes, so that an account can shrink toward a lowered limit. */
+    bool grows = more > 0 || on_disk > 0 || (now == 0 && before > 0) || new_tier ||
+                 c->num_replicas > old->num_replicas;
     return check_consumers(limits, c, f) &&
-           check_bytes(a, limits, c, more, on_disk > 0 ? on_disk : 0, taken, f);
+           (!grows || check_bytes(a, limits, c, more, on_disk > 0 ? on_disk : 0, taken, f));
 }

@@ -1,6 +1,7 @@
 #include "jetstream/assignments/assignment.h"
 #include "jetstream/assignments/meta_engine.h"
 #include "jetstream/config/js_time.h"
+#include "jetstream/config/tier_settings.h"
 #include "jetstream/node/replica/replica.h"
 #include "jetstream/stream/policy.h"
 #include "jetstream/stream/loss.h"
@@ -12,6 +13,24 @@ struct net_loop *js_view_api_loop(const struct js_node *n)
     return n->api_loop;
 }
 
+/* Returns what the account's streams reserve on this server. A cluster's catalog has those of all servers. */
+static uint64_t reserved_here(const struct js_node *n, const struct meta_account *m, slice account,
+                              enum store_kind kind)
+{
+    const struct js_clustered *c = n->clustered;
+    const struct meta_totals t = meta_account_totals(m, 0);
+    uint64_t all = kind == STORE_MEMORY ? t.reserved[STORE_MEMORY] : t.reserved_on_disk, here = 0;
+    if (all == 0 || c == NULL || c->table == NULL)
+        return all;
+    const struct names *streams = meta_engine_streams(c->table, account);
+    for (size_t i = 0; streams != NULL && i < streams->count; i++) {
+        const struct asset_stream *s = streams->items[i].value;
+        if (s->now->config.storage == kind && asset_group_has(&s->now->group, slice_str(c->self)))
+            here += (uint64_t)stream_reserved_bytes(&s->now->config);
+    }
+    return here;
+}
+
 void js_view_accounts(const struct js_node *n, void (*fn)(void *ctx, const struct js_account_view *),
                       void *ctx)
 {
@@ -20,17 +39,17 @@ void js_view_accounts(const struct js_node *n, void (*fn)(void *ctx, const struc
         const struct meta_account *m = meta_account(n->meta, a->account->name);
         if (m == NULL)
             continue;
-        struct meta_totals t = meta_account_totals(m, 0);
-        fn(ctx, &(struct js_account_view){.name = a->account->name,
-                                          .tag = accounts_tag(accounts_now(n->options.accounts), a->account),
-                                          .memory = account_usage_local(&a->usage, USAGE_ALL, STORE_MEMORY),
-                                          .storage = account_usage_local(&a->usage, USAGE_ALL, STORE_FILE),
-                                          .max_memory = account_usage_limit(&a->usage, STORE_MEMORY),
-                                          .max_storage = account_usage_limit(&a->usage, STORE_FILE),
-                                          .reserved_memory = t.reserved[STORE_MEMORY],
-                                          .reserved_storage = t.reserved_on_disk,
-                                          .requests = m->requests,
-                                          .errors = m->errors});
+        fn(ctx,
+           &(struct js_account_view){.name = a->account->name,
+                                     .tag = accounts_tag(accounts_now(n->options.accounts), a->account),
+                                     .memory = account_usage_local(&a->usage, USAGE_ALL, STORE_MEMORY),
+                                     .storage = account_usage_local(&a->usage, USAGE_ALL, STORE_FILE),
+                                     .max_memory = account_usage_limit(&a->usage, STORE_MEMORY),
+                                     .max_storage = account_usage_limit(&a->usage, STORE_FILE),
+                                     .reserved_memory = reserved_here(n, m, a->account->name, STORE_MEMORY),
+                                     .reserved_storage = reserved_here(n, m, a->account->name, STORE_FILE),
+                                     .requests = m->requests,
+                                     .errors = m->errors});
     }
 }
 

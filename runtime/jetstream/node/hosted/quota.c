@@ -97,20 +97,30 @@ static enum js_error check_overdraft(struct hosted_stream *h, int64_t bytes)
                                          (uint64_t)mqtt_overdraft(h, (int64_t)limit, most));
 }
 
-static enum js_error reserve(void *ctx, int64_t bytes)
+/* Adds `bytes` to the usage if the account has room for `growth`, the part of them that will stay. */
+static enum js_error charge(struct hosted_stream *h, int64_t bytes, int64_t growth)
 {
-    struct hosted_stream *h = ctx;
     struct js_account *a = h->js_account;
     enum js_error error =
-        account_usage_check(&a->usage, follow_tier(h), stream_config(h->engine)->storage, (uint64_t)bytes);
+        account_usage_check(&a->usage, follow_tier(h), stream_config(h->engine)->storage, (uint64_t)growth);
     if (error == JS_ERR_ACCOUNT_RESOURCES_EXCEEDED)
-        error = check_overdraft(h, bytes);
+        error = check_overdraft(h, growth);
     if (error == JS_OK)
-        changed(ctx, bytes);
+        changed(h, bytes);
     else if (error == JS_ERR_ACCOUNT_RESOURCES_EXCEEDED && may_log(h, &a->limit_logged))
         log_wrn(h->shard->node->options.log, "JetStream %s resource limits exceeded for account: \"%.*s\"",
                 in_memory(h) ? "memory" : "file", LOG_SLICE(h->account->name));
     return error;
+}
+
+/* A stream that discards old messages grows only up to its max_bytes. */
+static enum js_error reserve(void *ctx, int64_t bytes)
+{
+    struct hosted_stream *h = ctx;
+    const struct stream_config *c = stream_config(h->engine);
+    if (c->max_bytes <= 0 || c->discard != STORE_DISCARD_OLD || h->quota_bytes + bytes <= c->max_bytes)
+        return charge(h, bytes, bytes);
+    return charge(h, bytes, h->quota_bytes < c->max_bytes ? c->max_bytes - h->quota_bytes : 0);
 }
 
 bool js_quota_overdraw(void *stream, int64_t bytes)
@@ -136,7 +146,7 @@ enum js_error js_quota_stage(void *stream, int64_t bytes)
              !fits_in_memory(h, 3 * bytes + 2 * atomic_load(&budget->parts[MEMORY_BATCHES])))
         error = JS_ERR_INSUFFICIENT_RESOURCES;
     else
-        error = reserve(h, bytes);
+        error = charge(h, bytes, bytes);
     if (error == JS_OK)
         memory_budget_add(budget, MEMORY_BATCHES, bytes);
     return error;
