@@ -245,6 +245,17 @@ static bool make_snapshots(struct server *s, struct options *options, struct cli
     return false;
 }
 
+/* Returns whether clients need no credentials, although the configuration names no user for them. */
+static bool is_open(struct server *s)
+{
+    epoch_enter(&s->control);
+    const struct accounts *t = accounts_now(&s->host.accounts);
+    const struct user *anonymous = accounts_no_auth(t);
+    bool hidden = anonymous != NULL && accounts_is_hidden_user(t, anonymous->name);
+    epoch_leave(&s->control);
+    return hidden || !options_auth_required(s->options);
+}
+
 bool server_reload(struct server *s, struct options *options, char *err)
 {
     struct arena *arena = arena_new(0);
@@ -276,7 +287,7 @@ bool server_reload(struct server *s, struct options *options, char *err)
         arena_free(arena);
         return false;
     }
-    bool opened = options_auth_required(s->options) && !options_auth_required(options);
+    bool was_open = is_open(s);
     /* From here on nothing fails. Settings first: whoever is authorised anew is so under them. */
     s->settings = settings;
     s->options = options;
@@ -301,8 +312,9 @@ bool server_reload(struct server *s, struct options *options, char *err)
         .ocsp = s->host.ocsp, .log = server_log(s), .fabric = s->fabric, .gateways = s->gateways};
     peer_tls_renew(&peers, settings_options(old), options);
     server_log_advice(s);
-    if (opened)
-        log_wrn(server_log(s), "The new configuration has no users: any client may connect now");
+    if (!was_open && is_open(s))
+        log_wrn(server_log(s), "The new configuration has no users%s: any client may connect now",
+                options_auth_required(options) ? " outside the system account" : "");
     follow_jetstream(s);
     apply_areas(s, diff->areas);
     if (old != s->first_settings && old != s->first_leaf_settings)

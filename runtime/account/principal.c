@@ -2,6 +2,7 @@
 
 #include "account/callout.h"
 #include "account/reply_prefix.h"
+#include "identity/trust.h"
 
 #include <errno.h>
 #include <midge/subject.h>
@@ -241,6 +242,7 @@ static enum principal_review review(const struct principal *p, const struct acco
         return PRINCIPAL_AUTHENTICATE; /* which refuses it and names the reason */
     if (accounts_trust(t) != NULL)
         return login != NULL && login->account != NULL &&
+                       trust_admits(accounts_trust(t), login_account(login->user)) &&
                        accounts_claims(t, login_account(login->user)) == login->account &&
                        accounts_find(t, p->account->name) == p->account
                    ? PRINCIPAL_STAYS

@@ -104,6 +104,7 @@ static void update(struct claims_call *c, struct jwt_account_work *w, struct jwt
     const struct words *say = words_of(resolver_kind(w->resolver));
     struct check check = {0};
     char mapping[MAPPING_ERROR_MAX];
+    const char *untimely = jwt_time_fault(t, w->now);
     check_jwt(&check, t);
     if (c->account.len > 0 && !slice_eq(c->account, t->subject)) {
         tell(c, c->account, say->error, "subject does not match jwt content");
@@ -119,6 +120,8 @@ static void update(struct claims_call *c, struct jwt_account_work *w, struct jwt
         tell(c, t->subject, say->invalid, "%s", mapping);
     } else if (displaces_trusted(w, t)) {
         tell(c, t->subject, say->invalid, UNTRUSTED);
+    } else if (untimely != NULL && is_dir_resolver(w) && resolver_has(w->resolver, t->subject)) {
+        tell(c, t->subject, say->invalid, "%s, so the account keeps its present JWT", untimely);
     } else {
         /* A directory keeps a new account that it cannot use, because its operator may be trusted later. */
         const char *why = is_dir_resolver(w) ? resolver_save(w->resolver, c->data, t, false, w->now) : NULL;

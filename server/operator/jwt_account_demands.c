@@ -36,6 +36,10 @@ static bool is_current(void *now_ns, struct table_link *link)
 {
     struct demand *e = CONTAINER_OF(link, struct demand, item.link);
     int64_t now = *(const int64_t *)now_ns;
+    /* A health probe reads the outcome of the load that the previous probe began, however long ago that was.
+     */
+    if (e->missing && e->set->demands.count < JWT_ACCOUNT_DEMANDS_MAX / 2)
+        return true;
     if (e->pending || now - e->named <= FORGET || now < e->retry_at)
         return true;
     free(e);

@@ -4,6 +4,7 @@
 #include "server/server_private.h"
 #include "sim/cluster_rig.h"
 #include "sim/guard/tokens.h"
+#include "sim/rng.h"
 #include "sim/sim_alloc.h"
 #include "sim/sim_disk.h"
 #include "store/files.h"
@@ -539,20 +540,21 @@ static const char *account_key(uint8_t account)
 static const char *account_jwt(uint8_t signer, uint8_t account, int64_t expires, const char *members)
 {
     static int64_t issued;
+    int storage = account == OWNER ? 100000 : 0;
     return token_sign(
         CODEC_NKEY_OPERATOR, signer,
         (struct jwt_head){.subject = slice_str(account_key(account)), .issued = ++issued, .expires = expires},
         "account",
         token_format("%s\"limits\":{\"subs\":-1,\"data\":-1,\"payload\":-1,\"conn\":-1,\"imports\":-1,"
-                     "\"exports\":-1,\"mem_storage\":%d},",
-                     members, account == OWNER ? 100000 : 0));
+                     "\"exports\":-1,\"mem_storage\":%d,\"disk_storage\":%d},",
+                     members, storage, storage));
 }
 
 static const char *operator_config(unsigned host, const char *more)
 {
     return token_format(
         "server_name: s%u\nlisten: \"10.0.0.%u:4222\"\noperator: \"%s\"\nsystem_account: %s\nresolver { "
-        "type: full, dir: \"/jwt\" }\nresolver_preload { %s: \"%s\" }\n%s\n",
+        "type: full, dir: \"/jwt\", allow_delete: true }\nresolver_preload { %s: \"%s\" }\n%s\n",
         host, host,
         token_sign(CODEC_NKEY_OPERATOR, TRUSTED,
                    (struct jwt_head){.subject = slice_str(token_key(CODEC_NKEY_OPERATOR, TRUSTED))},
@@ -630,6 +632,93 @@ static void test_an_untrusted_push_keeps_the_account(void)
     sim_server_end(server, SIM_END_STOP);
     sim_server_again(server, operator_config(1, ""));
     CU_ASSERT(is_inside(bearer(server, OWNER, 0, "")));
+    end();
+}
+
+static void test_an_expired_push_keeps_the_account(void)
+{
+    start(operator_config(1, ""));
+    CU_ASSERT(push(account_jwt(TRUSTED, OWNER, 0, "")));
+    CU_ASSERT_FALSE(push(account_jwt(TRUSTED, OWNER, wall() - 5, "")));
+    sim_server_end(server, SIM_END_STOP);
+    sim_server_again(server, operator_config(1, ""));
+    CU_ASSERT(is_inside(bearer(server, OWNER, 0, "")));
+    end();
+}
+
+static const char *system_request(const char *subject, const char *body)
+{
+    return request(bearer(server, SYSTEM, 0, ""), subject, "_INBOX.r", "", body);
+}
+
+static const char *pinning_config(uint8_t account)
+{
+    return operator_config(1, token_format(JETSTREAM "resolver_pinned_accounts: [%s]", account_key(account)));
+}
+
+enum account_change { RENEW, REVOKE, EXPIRE, DELETE, UNPIN, ACCOUNT_CHANGES };
+
+static bool change_owner(enum account_change change)
+{
+    const struct jwt_head self = {.subject = slice_str(token_key(CODEC_NKEY_OPERATOR, TRUSTED)), .issued = 1};
+    if (change == UNPIN)
+        return sim_server_reload(server, pinning_config(IMPORTER));
+    if (change != DELETE)
+        return push(account_jwt(TRUSTED, OWNER, change == EXPIRE ? wall() + 2 : 0,
+                                change == REVOKE ? "\"revocations\":{\"*\":5}," : ""));
+    const char *jwt = token_sign(CODEC_NKEY_OPERATOR, TRUSTED, self, "generic",
+                                 token_format("\"accounts\":[\"%s\"],", account_key(OWNER)));
+    return strstr(system_request("$SYS.REQ.CLAIMS.DELETE", jwt), "deleted 1 accounts") != NULL;
+}
+
+/* Shuts an account with a stream out in random ways, and lets it in again. An open connection shares the fate
+ * of a new login. The server passes its second health probe, however far apart the probes are. */
+static void test_an_account_comes_and_goes(void)
+{
+    struct rng rng = rng_make(1, 0);
+    start(pinning_config(OWNER));
+    for (unsigned step = 0; step < 30; step++) {
+        enum account_change change = (enum account_change)rng_below(&rng, ACCOUNT_CHANGES);
+        CU_ASSERT_FATAL(sim_server_reload(server, pinning_config(OWNER)) && change_owner(RENEW));
+        struct sim_client *c = bearer(server, OWNER, 0, "");
+        CU_ASSERT(strstr(request(c, "$JS.API.STREAM.CREATE.O", "_INBOX.r", "", "{\"name\":\"O\"}"),
+                         "\"created\"") != NULL);
+        CU_ASSERT_FATAL(change_owner(change));
+        sim_server_run(server, 3 * SECOND);
+        CU_ASSERT_EQUAL(is_inside(c), change == RENEW);
+        if (rng_chance(&rng, 0.3)) {
+            sim_server_end(server, SIM_END_STOP);
+            sim_server_again(server, pinning_config(change == UNPIN ? IMPORTER : OWNER));
+        }
+        CU_ASSERT_EQUAL(is_inside(bearer(server, OWNER, 0, "")), change == RENEW);
+        system_request("$SYS.REQ.SERVER.PING.HEALTHZ", "");
+        sim_server_run(server, rng_between(&rng, 2 * SECOND, 60 * SECOND));
+        CU_ASSERT(strstr(system_request("$SYS.REQ.SERVER.PING.HEALTHZ", ""), "\"status\":\"ok\"") != NULL);
+    }
+    end();
+}
+
+static void test_removing_the_last_tenant_is_not_silent(void)
+{
+#define WITH_SYSTEM(more) \
+    LISTEN "system_account: S\naccounts { S { users: [{user: s, password: p}] }\n" more "}\n"
+    start(WITH_SYSTEM("A { users: [{user: u, password: p}] }"));
+    for (int i = 0; i < 2; i++) {
+        CU_ASSERT(sim_server_reload(server, WITH_SYSTEM("")));
+        CU_ASSERT(is_inside(connect_to(server, "\"name\":\"anonymous\"")));
+        CU_ASSERT_EQUAL(in_log("any client may connect now"), 1);
+    }
+    end();
+}
+
+static void test_dropped_memory_streams_are_logged(void)
+{
+    start(LISTEN JETSTREAM ACCOUNT("jetstream: on", ""));
+    struct sim_client *c = log_in("u");
+    request(c, "$JS.API.STREAM.CREATE.O", "_INBOX.r", "", "{\"name\":\"O\",\"storage\":\"memory\"}");
+    CU_ASSERT(is_stored(c) && sim_server_reload(server, LISTEN JETSTREAM "accounts { B {} }"));
+    sim_server_run(server, SECOND);
+    CU_ASSERT_EQUAL(in_log("Account 'A' has lost JetStream"), 1);
     end();
 }
 
@@ -748,6 +837,10 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_an_expiry_passes_the_backlog),
     UNIT_TEST(test_imports_follow_the_times_of_activations_and_accounts),
     UNIT_TEST(test_an_untrusted_push_keeps_the_account),
+    UNIT_TEST(test_an_expired_push_keeps_the_account),
+    UNIT_TEST(test_an_account_comes_and_goes),
+    UNIT_TEST(test_removing_the_last_tenant_is_not_silent),
+    UNIT_TEST(test_dropped_memory_streams_are_logged),
     UNIT_TEST(test_a_returning_server_learns_of_a_revocation),
     UNIT_TEST(test_bearer_jwts_can_be_hidden),
     UNIT_TEST(test_an_allocation_failure_is_no_wrong_login),

@@ -176,6 +176,13 @@ static void close_all(struct js_account *a, bool destroy)
 static void disable(struct js_account *a)
 {
     JS_ASSERT_API_LOOP(a->node);
+    assert(a->account != NULL);
+    uint64_t in_memory = account_usage_local(&a->usage, USAGE_ALL, STORE_MEMORY);
+    if (in_memory > 0)
+        log_wrn(
+            a->node->options.log,
+            "Account '%.*s' has lost JetStream, so this server drops the %llu bytes of its memory streams",
+            LOG_SLICE(a->account->name), (unsigned long long)in_memory);
     a->state = JS_ACCOUNT_ENDING;
     atomic_store(&a->has_jetstream, false);
     meta_account_drop(a->node->meta, a->account->name);
