@@ -36,6 +36,17 @@ static void answer(struct raft *r, const struct raft_vote_request *q, struct raf
         raft_send_when_durable(r, reply, RAFT_NOWHERE, &msg, r->term, 0);
 }
 
+/* Two candidates of one term may have split the vote. Only the one with the better log, or else the lower ID,
+ * campaigns again soon, so they do not collide twice however slow their disks are. A group's first election
+ * is left alone, because its members may still be starting. */
+static void break_tie(struct raft *r, const struct raft_vote_request *q)
+{
+    int order = raft_pos_cmp(raft_end(r), (struct raft_pos){q->last_term, q->last_index});
+    bool outranks = order > 0 || (order == 0 && r->cfg.id < q->candidate);
+    if (outranks && r->had_leader && r->election_at > r->now + RAFT_CAMPAIGN_MAX)
+        raft_campaign_soon(r);
+}
+
 void raft_recv_vote_request(struct raft *r, const struct raft_vote_request *q, struct raft_addr reply)
 {
     if (q->candidate == 0 || q->candidate == r->cfg.id)
@@ -85,5 +96,7 @@ void raft_recv_vote_request(struct raft *r, const struct raft_vote_request *q, s
         raft_learner_ends(r);
     if (new_term && r->vote == 0 && !was_candidate && !r->observer && !r->learner && !r->paused)
         raft_campaign_soon(r); /* ours is the better log */
+    if (r->role == RAFT_CANDIDATE)
+        break_tie(r, q);
     answer(r, q, reply, false, empty);
 }

@@ -687,6 +687,35 @@ static void who_follows_a_peer_that_is_gone_runs_soon(void)
     probe_free(p);
 }
 
+/* The probe follows C and then campaigns in term 3, as does a rival that repeats its request. Returns the
+ * probe's term after the longest short timeout. */
+static uint64_t term_after_a_split_vote(char rival, uint64_t last_index, bool rival_wins)
+{
+    struct probe *p = probe_follower(log_112, 2);
+    probe_append(p, 'C', 2, 2, 3, 0, 0);
+    probe_fire(p);
+    CU_ASSERT(probe_status(p).role == RAFT_CANDIDATE);
+    probe_vote_request(p, 3, 2, last_index, rival);
+    if (rival_wins)
+        probe_append(p, rival, 3, 2, 3, 0, 0);
+    for (int64_t end = p->now + RAFT_CAMPAIGN_MAX; p->now < end;) {
+        probe_tick_at(p, p->now + 50 * RAFT_MS);
+        probe_vote_request(p, 3, 2, last_index, rival);
+    }
+    uint64_t term = probe_status(p).term;
+    probe_free(p);
+    return term;
+}
+
+static void the_better_candidate_ends_a_split_vote(void)
+{
+    CU_ASSERT_EQUAL(term_after_a_split_vote('B', 2, false), 4);
+    CU_ASSERT_EQUAL(term_after_a_split_vote('B', 4, false), 3);
+    CU_ASSERT_EQUAL(term_after_a_split_vote('B', 3, false), 4); /* With equal logs the lower ID goes on. */
+    CU_ASSERT_EQUAL(term_after_a_split_vote('0', 3, false), 3);
+    CU_ASSERT_EQUAL(term_after_a_split_vote('B', 3, true), 3);
+}
+
 static void a_leader_whose_peers_are_gone_gives_them_two_seconds(void)
 {
     for (int back = 0; back < 2; back++) {
@@ -823,6 +852,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_leader_without_quorum_steps_down),
     UNIT_TEST(lost_quorum_is_told_at_most_every_10_seconds),
     UNIT_TEST(who_follows_a_peer_that_is_gone_runs_soon),
+    UNIT_TEST(the_better_candidate_ends_a_split_vote),
     UNIT_TEST(a_leader_whose_peers_are_gone_gives_them_two_seconds),
     UNIT_TEST(a_group_of_one_elects_itself_at_once),
     UNIT_TEST(without_a_network_it_is_silent),
