@@ -209,6 +209,29 @@ static void test_configured_gateways(void)
     close_book(&b, silent);
 }
 
+#define GATEWAY_TO_B CLUSTER("1", "a", "gateways: [ { name: b, url: \"nats://10.0.0.2:7222\" } ]")
+
+/* A gateway that has worked is dialled again at once, and one that refuses the login only once a second. */
+static void test_lost_gateways(void)
+{
+    static const char dial[] = "Connecting to explicit gateway \"b\"";
+    struct book b;
+    double at[100];
+    struct sim_server *a = sim_server_new(4, 1, GATEWAY_TO_B);
+    struct sim_server *far = sim_server_beside(a, 1, CLUSTER("2", "b", ""));
+    sim_server_run(a, 5 * SECOND);
+    open_book(&b, a);
+    double lost = (double)now(a) / 1e9;
+    sim_server_end(far, SIM_END_STOP);
+    sim_server_again(far, CLUSTER("2", "b", "authorization { user: u, password: p }"));
+    sim_server_run(a, 10 * SECOND);
+    fflush(b.file);
+    size_t dials = times_of(b.text, dial, 0, at, 100);
+    CU_ASSERT_FATAL(dials >= 5 && dials <= 12);
+    BETWEEN(at[0] - lost, 0, 0.2);
+    close_book(&b, a);
+}
+
 static const char gossip[] =
     "INFO {\"server_id\":\"GWr\",\"gateway\":\"x\",\"gateway_urls\":[\"10.0.0.1:9\"],\"gateway_cmd\":1}\r\n";
 
@@ -278,6 +301,6 @@ static void test_nearest_cluster(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(test_pings),           UNIT_TEST(test_pings_of_a_hub),      UNIT_TEST(test_lost_routes),
     UNIT_TEST(test_crossed_dials),   UNIT_TEST(test_configured_gateways), UNIT_TEST(test_gateways_heard_of),
-    UNIT_TEST(test_nearest_cluster),
+    UNIT_TEST(test_nearest_cluster), UNIT_TEST(test_lost_gateways),
 };
 UNIT_MAIN("when servers speak to each other", tests)

@@ -47,8 +47,11 @@ static void end(struct link *l)
         gateway_end_advertising(g);
     else
         gateway_forget(g);
-    /* One that was only heard of has nothing else to wait for. */
-    if (gateway_outbound(g) && g->received_info && !cluster_of(l->dial)->explicit)
+    if (!gateway_outbound(g) || !g->received_info)
+        return;
+    /* Messages to the cluster are lost until the next connection, so only a configured cluster that has
+     * closed this one early, as at a refused login, is dialled after the usual wait. */
+    if (!cluster_of(l->dial)->explicit || env_wall_ns(l->params->env) - l->started > l->dial->kind->wait)
         l->dial->hold = -l->dial->kind->wait;
 }
 
