@@ -271,6 +271,17 @@ ON_BOTH(a_redrive_leaves_the_letter_of_a_message_that_will_be_passed_over)
     answer_next("+ACK");
 }
 
+ON_BOTH(a_queue_with_steady_traffic_frees_its_copied_jobs)
+{
+    create('S', QUEUE ",'max_msgs':20,'discard':'new'");
+    create('G', ",'sources':[{'name':'S'}]");
+    for (unsigned i = 0; i < 60; i++) {
+        publish("s.a", "A: b");
+        rig_run(&rig, RIG_SECOND / 5);
+    }
+    CU_ASSERT(says(INFO "G", "", "'messages':60,"));
+}
+
 static void change_filter(const char *filter)
 {
     CU_ASSERT(
@@ -320,6 +331,7 @@ ON_BOTH(an_update_warns_that_consumers_keep_their_settings)
 }
 
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_queue_with_steady_traffic_frees_its_copied_jobs),
     UNIT_TEST(a_redriven_job_is_copied_once),
     UNIT_TEST(a_redrive_leaves_the_letter_of_a_message_that_will_be_passed_over),
     UNIT_TEST(a_filter_that_comes_back_copies_nothing_twice),

@@ -91,7 +91,7 @@ struct flow {
     int64_t bytes;    /* delivered and not yet confirmed */
     int64_t asked;    /* the part of `bytes` that the outstanding request covers */
     int64_t window;   /* 0: no flow control */
-    int64_t asked_at; /* when the outstanding request was sent */
+    int64_t asked_at; /* when the last request was sent, or `bytes` has risen from 0 since */
     int64_t fastest;  /* the shortest time in which a request was answered; 0: none was */
     uint8_t id[4];    /* end of the outstanding request's subject */
     bool open;        /* a request is outstanding */

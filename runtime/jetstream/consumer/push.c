@@ -121,15 +121,25 @@ static void request_flow_control(struct consumer *c, int64_t now)
                     SLICE_LIT("NATS/1.0 100 FlowControl Request\r\n\r\n"));
 }
 
+/* A heartbeat requests the acks of an idle consumer. Steady deliveries put it off, and so request them too.
+ */
+static bool acks_are_due(const struct consumer *c, int64_t now)
+{
+    const struct consumer_config *k = &c->config;
+    return k->ack_policy == CONSUMER_ACK_FLOW_CONTROL &&
+           (now - c->flow.asked_at >= span(k->idle_heartbeat) ||
+            (k->max_ack_pending > 0 && state_of(c)->pending.count >= (uint64_t)k->max_ack_pending));
+}
+
 void count_flow(struct consumer *c, size_t size, int64_t now)
 {
     struct flow *f = &c->flow;
     if (f->window == 0)
         return;
+    if (!f->open && f->bytes == 0)
+        f->asked_at = now;
     f->bytes += (int64_t)size;
-    bool acks_are_due = c->config.ack_policy == CONSUMER_ACK_FLOW_CONTROL && c->config.max_ack_pending > 0 &&
-                        state_of(c)->pending.count >= (uint64_t)c->config.max_ack_pending;
-    if (!f->open && (f->bytes > f->window / 2 || acks_are_due))
+    if (!f->open && (f->bytes > f->window / 2 || acks_are_due(c, now)))
         request_flow_control(c, now);
     else if (f->open && f->bytes - f->asked >= f->window)
         f->asked += (int64_t)size;
