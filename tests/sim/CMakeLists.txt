@@ -185,6 +185,10 @@ midge_test(test_health test_health.c)
 midge_test(test_consumer_lifecycle test_consumer_lifecycle.c)
 midge_test(test_stream_copies test_stream_copies.c)
 
+# Restores of older backups, and of backups without consumers.
+midge_warnings_for(test_restored_origins.c)
+midge_test(test_restored_origins test_restored_origins.c)
+
 # The work of consumers at two sizes.
 midge_warnings_for(test_consumer_growth.c)
 midge_test(test_consumer_growth test_consumer_growth.c)

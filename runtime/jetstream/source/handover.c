@@ -219,7 +219,7 @@ bool handovers_recover(struct sourcing *s)
 
 bool source_erase_facts(const struct sourcing *s, slice name)
 {
-    return stream_record(s->options.stream, FACT_POSITION, name, SLICE_EMPTY) &&
+    return former_erase(s, name) && stream_record(s->options.stream, FACT_POSITION, name, SLICE_EMPTY) &&
            stream_record(s->options.stream, FACT_ATTACHMENT, name, SLICE_EMPTY);
 }
 

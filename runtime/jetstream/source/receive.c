@@ -193,7 +193,8 @@ static bool take_message(struct upstream *in, const struct codec_ack_reply *r, c
         upstream_retry(in, false, now);
         return true;
     }
-    switch (handover_has_copied(in, r, l->subject) ? STREAM_DUPLICATE : store(in, r, l, &why, now)) {
+    bool copied = handover_has_copied(in, r, l->subject) || former_has_copied(in, r);
+    switch (copied ? STREAM_DUPLICATE : store(in, r, l, &why, now)) {
     case STREAM_LATER:
         return false;
     case STREAM_APPLIED:

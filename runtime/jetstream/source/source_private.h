@@ -45,15 +45,23 @@ struct last_copied {
     uint64_t digest; /* of its subject and payload */
 };
 
+/* A source has copied its messages after `start` and through `seq`, and none is newer than `latest`. */
+struct copied_range {
+    uint64_t start, seq;
+    int64_t latest;
+};
+
 /* The progress of the verification of one attachment (verify.c). */
 struct origin_check {
     enum { CHECK_PROBE, CHECK_REREAD, CHECK_DONE } step;
     bool made_durable; /* this check has created a durable consumer on the origin */
     bool probed;       /* the probe has passed */
+    bool from_backup;  /* the origin names the backups that it was restored from */
     bool descends;     /* see verify_ancestry */
     uint64_t shared;   /* the last sequence of the backup from which the origin was restored, or 0 */
     bool adjoins;      /* the origin's first newer message is the one after the position */
     bool probe_timed_out;
+    struct copied_range restored; /* what a restore has brought back of a former origin */
 };
 
 /* The search for the last copy of each position that lacks the origin's times, backward from the stream's
@@ -289,6 +297,17 @@ void upstream_accept_origin(struct upstream *);
 /* Stops a mirror that has a position, and makes any other upstream begin again. `why` completes the sentence
  * "The origin ...". */
 void upstream_diverged(struct upstream *, const char *why, int64_t now);
+
+/* ---- former.c ---- */
+
+/* Records how far a source has copied the origin `identity`, before it leaves that origin or goes back. */
+void former_record(const struct upstream *, slice identity);
+/* Erases those records. The result is that of stream_record. */
+bool former_erase(const struct sourcing *, slice name);
+/* Notes that the origin was restored from a backup of `identity` that ended at `last`. */
+void former_note_backup(struct upstream *, slice identity, uint64_t last);
+/* Returns true if the source has copied this message from a former origin. */
+bool former_has_copied(const struct upstream *, const struct codec_ack_reply *);
 
 /* ---- info.c ---- */
 

@@ -12,7 +12,7 @@
  *
  * Until both have passed, nothing is stored and nothing is acknowledged. If one fails, a mirror stops. A
  * source resumes after the last common message if the probe shows one, and otherwise copies the origin from
- * its beginning. */
+ * its beginning, without the messages that it has from a former origin (former.c). */
 #include "jetstream/source/source_private.h"
 
 #include "base/hash.h"
@@ -266,11 +266,15 @@ static bool has_stopped(const struct upstream *in)
 
 void verify_ancestry(struct upstream *in, slice ancestors)
 {
+    in->check.from_backup = ancestors.len > 0;
+    in->check.restored = (struct copied_range){0};
     while (ancestors.len > 0) {
         slice identity = take_word(&ancestors), last = take_word(&ancestors);
         in->check.descends |= slice_eq(identity, known_identity(in)) && number_of(last) >= (int64_t)in->seq;
         if (slice_eq(identity, known_identity(in)) && number_of(last) > 0)
             in->check.shared = (uint64_t)number_of(last);
+        if (number_of(last) > 0)
+            former_note_backup(in, identity, (uint64_t)number_of(last));
     }
 }
 
@@ -311,6 +315,7 @@ void upstream_diverged(struct upstream *in, const char *why, int64_t now)
                upstream_is_mirror(in) ? "mirror" : "source", (int)in->config->name.len,
                (const char *)in->config->name.ptr, (int)s->account.len, (const char *)s->account.ptr,
                (int)s->config->name.len, (const char *)s->config->name.ptr, why, in->seq);
+    former_record(in, known_identity(in));
     in->seq = in->last.seq = in->delivery = 0;
     in->identity.len = 0;
     in->recreated = true;
@@ -321,6 +326,8 @@ void upstream_diverged(struct upstream *in, const char *why, int64_t now)
 
 void upstream_accept_origin(struct upstream *in)
 {
+    if (!slice_eq(codec_out_slice(&in->offered), known_identity(in)))
+        former_record(in, known_identity(in));
     in->check.step = CHECK_DONE;
     in->unrecorded = true;
     in->identity.len = 0;
@@ -366,9 +373,10 @@ static void resume_after(struct upstream *in, uint64_t seq)
                (int)s->account.len, (const char *)s->account.ptr, (int)s->config->name.len,
                (const char *)s->config->name.ptr, (int)in->config->name.len,
                (const char *)in->config->name.ptr, seq, in->seq);
+    former_record(in, known_identity(in));
+    upstream_accept_origin(in);
     upstream_advance(in, seq, in->last.latest, false);
     in->recreated = true;
-    upstream_accept_origin(in);
 }
 
 bool verify_probe(struct upstream *in, uint64_t start, int64_t origin_now, int64_t now)
@@ -395,14 +403,23 @@ bool verify_probe(struct upstream *in, uint64_t start, int64_t origin_now, int64
     return true;
 }
 
-/* A source loses nothing by going on, but a mirror would join two histories. A stream of another identity is
- * therefore accepted by a mirror only if it continues at exactly the mirror's next sequence. */
+/* Returns true if a source's origin was restored from another stream's backup. Its old messages pass the
+ * probe, although some below the position may never have been copied. */
+static bool is_other_backup(const struct upstream *in)
+{
+    const struct origin_check *k = &in->check;
+    return !upstream_is_mirror(in) && upstream_has_other_identity(in) && k->from_backup && k->shared == 0 &&
+           k->restored.seq < in->seq;
+}
+
+/* Any other source loses nothing by going on, but a mirror would join two histories. A stream of another
+ * identity is therefore accepted by a mirror only if it continues at exactly the mirror's next sequence. */
 bool verify_without_message(struct upstream *in, int64_t now)
 {
     const struct origin_check *k = &in->check;
     bool stopped = has_stopped(in); /* Any origin passes that sequence one day. */
     bool proven = k->probed && ((k->adjoins && !stopped) || !upstream_is_mirror(in));
-    if (!proven && upstream_has_other_identity(in)) {
+    if (is_other_backup(in) || (!proven && upstream_has_other_identity(in))) {
         upstream_diverged(in, "is another stream, and lacks the last copied message", now);
         return false;
     }
@@ -415,7 +432,7 @@ bool verify_message(struct upstream *in, const struct codec_ack_reply *r, const 
 {
     const struct last_copied *last = &in->last;
     bool at_position = r->stream_seq == in->seq;
-    bool comparable = last->ts != STORE_TIME_NONE || !has_stopped(in);
+    bool comparable = last->ts != STORE_TIME_NONE || (!has_stopped(in) && !is_other_backup(in));
     if (r->stream_seq > in->seq || (at_position && !comparable))
         return verify_without_message(in, now);
     if (r->timestamp > last->latest ||

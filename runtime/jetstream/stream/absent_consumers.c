@@ -1,29 +1,39 @@
 /* Keeps a retention sweep from taking an absent consumer for one that has finished.
  *
  * A sweep repeats the removals that a crash or an election has interrupted, by the positions of the present
- * consumers. Two facts record where those do not tell the whole story:
+ * consumers. Three facts record where those do not tell the whole story.
  *
- *   FACT_WORKERS   The workers of a copied work queue have changed. Up to there, a job that only its mirror
- * or source has acknowledged may have been waiting for a worker that is gone. FACT_VOLATILE  A durable with
- * mem_storage has lost its state in a restart. An interest stream keeps the messages up to that restart for
- * the consumer that replaces it. */
+ * FACT_WORKERS: The workers of a copied work queue have changed. Up to there, a job that only its mirror or
+ * source has acknowledged may have been waiting for a worker that is gone.
+ *
+ * FACT_VOLATILE: A durable with mem_storage has lost its state in a restart. An interest stream keeps the
+ * messages up to that restart for the consumer that replaces it.
+ *
+ * FACT_AWAITED: An interest stream was restored, and the consumers that it had at the backup are not all
+ * back. It keeps the restored messages that match no consumer. */
 #include "jetstream/stream/stream_private.h"
 
 #include <midge/subject.h>
 
-/* ---- work queues ---- */
+/* ---- the digest of the consumers' filters ---- */
 
 void absent_note_workers(struct stream *s)
 {
     struct consumer_registry *m = &s->consumer_registry;
     uint8_t room[UV_MAX_BYTES];
-    const struct fact *f = facts_get(&s->facts, FACT_WORKERS, SLICE_EMPTY);
-    if (s->config.retention != RETENTION_WORKQUEUE || m->copiers == 0 || !s->leads ||
-        (f != NULL ? fact_number(f) : 0) == m->workers)
+    bool queue = s->config.retention == RETENTION_WORKQUEUE;
+    enum fact_kind kind = queue ? FACT_WORKERS : FACT_AWAITED;
+    const struct fact *f = facts_get(&s->facts, kind, SLICE_EMPTY);
+    bool same = (f != NULL ? fact_number(f) : 0) == m->workers;
+    bool outdated = queue ? m->copiers > 0 && !same : f != NULL && same;
+    if (!s->leads || !outdated) {
         m->proposed_workers = 0;
-    else if (m->proposed_workers != m->workers + 1 &&
-             stream_record(s, FACT_WORKERS, SLICE_EMPTY, slice_make(room, put_uv(room, m->workers))))
+    } else if (m->proposed_workers != m->workers + 1 &&
+               stream_record(s, kind, SLICE_EMPTY, slice_make(room, queue ? put_uv(room, m->workers) : 0))) {
         m->proposed_workers = m->workers + 1;
+        if (!queue) /* A mirror or source may have acknowledged messages meanwhile. */
+            retention_sweep(s, 1);
+    }
 }
 
 bool absent_worker_may_need(const struct stream *s, uint64_t seq)
@@ -33,7 +43,29 @@ bool absent_worker_may_need(const struct stream *s, uint64_t seq)
     return f == NULL ? workers != 0 : seq <= f->as_of || fact_number(f) != workers;
 }
 
-/* ---- interest streams. The value of a fact is 1 if the consumer is lost, and then its filters. ---- */
+void absent_write_awaited(const struct stream *s, struct byte_buf *facts)
+{
+    uint8_t room[2 * UV_MAX_BYTES];
+    const struct fact *f = facts_get(&s->facts, FACT_AWAITED, SLICE_EMPTY);
+    uint64_t workers = f != NULL ? fact_number(f) : s->consumer_registry.workers;
+    if (s->config.retention != RETENTION_INTEREST || workers == 0)
+        return;
+    size_t n = put_uv(room, workers);
+    n += put_uv(room + n, stream_last(s));
+    fact_write(facts, &(struct fact){FACT_AWAITED, SLICE_EMPTY, slice_make(room, n), 0});
+}
+
+bool absent_awaited_may_need(const struct stream *s, uint64_t seq)
+{
+    const struct fact *f = facts_get(&s->facts, FACT_AWAITED, SLICE_EMPTY);
+    if (f == NULL)
+        return false;
+    struct byte_reader r = byte_reader_of(f->value);
+    return take_uv(&r) != s->consumer_registry.workers && seq <= take_uv(&r);
+}
+
+/* ---- durables with mem_storage. The value of a fact is 1 if the consumer is lost, and then its filters.
+ * ---- */
 
 static void set_volatile(struct stream *s, slice name, const struct byte_buf *value)
 {

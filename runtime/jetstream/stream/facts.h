@@ -18,6 +18,8 @@ enum fact_kind {
     FACT_ATTACHMENT = 'A', /* by source: where its consumer on the origin began */
     FACT_ORIGIN = 'O',     /* the identity of a mirror's origin */
     FACT_ANCESTOR = 'I',   /* by identity: the last sequence of the stream that a backup was taken from */
+    FACT_FORMER = 'F',     /* by source: what it has copied from the origins that were replaced since */
+    FACT_AWAITED = 'C',    /* the digest of the consumers' filters at a backup, and its last sequence */
     FACT_SCHEDULE = 'S',   /* by subject: when its schedule fires next, or that it was cancelled */
     FACT_WORKERS = 'W',    /* the digest of the filters of a copied work queue's other consumers */
     FACT_EPOCH = 'E',      /* by slot: a term of its Raft group that began after `as_of` (epoch_facts.h) */

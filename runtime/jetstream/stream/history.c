@@ -204,6 +204,7 @@ void stream_backup_history(const struct stream *s, struct byte_buf *out)
     struct byte_buf facts = {0};
     uint8_t room[UV_MAX_BYTES];
     stream_facts_write(s, &facts);
+    absent_write_awaited(s, &facts);
     js_time_identity(s->options.created, identity);
     fact_write(&facts, &(struct fact){FACT_ANCESTOR, slice_make(identity, sizeof identity),
                                       slice_make(room, put_uv(room, stream_visible(s))), 0});

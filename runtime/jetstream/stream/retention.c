@@ -97,6 +97,8 @@ static bool is_needed(struct stream *s, uint64_t seq, slice subject, bool consum
     if (s->config.retention == RETENTION_WORKQUEUE)
         return (!consumed || n.reread) &&
                (!n.matched || (!n.matched_worker && absent_worker_may_need(s, seq)));
+    if (!n.matched_worker && absent_awaited_may_need(s, seq))
+        return true;
     return awaits_dead_letter(&s->consumer_registry, seq) ||
            (!consumed && absent_consumer_may_need(s, seq, subject));
 }

@@ -587,13 +587,17 @@ void history_log_close(struct stream *);
 
 /* ---- absent_consumers.c ---- */
 
-/* Records a change of a copied work queue's workers. Call it in each turn. */
+/* Records a change of a copied work queue's workers, or that a restored interest stream has its consumers
+ * again. Call it in each turn. */
 void absent_note_workers(struct stream *);
 /* Records that a consumer has joined, has changed or is deleted. */
 void absent_note_consumer(struct stream *, const struct consumer_config *, bool deleted);
 /* Finds the consumers that a restart has ended, after the others have joined. */
 void absent_find_lost(struct stream *);
-/* Both return true if a sweep has to keep the message for a consumer that is not there. */
+/* Appends the fact with which a backup of an interest stream awaits its consumers. */
+void absent_write_awaited(const struct stream *, struct byte_buf *facts);
+/* These return true if a sweep has to keep the message for a consumer that is not there. */
+bool absent_awaited_may_need(const struct stream *, uint64_t seq);
 bool absent_worker_may_need(const struct stream *, uint64_t seq);
 bool absent_consumer_may_need(const struct stream *, uint64_t seq, slice subject);
 
