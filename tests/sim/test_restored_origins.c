@@ -225,7 +225,26 @@ static void an_interest_stream_waits_for_its_consumers(void)
     }
 }
 
+static void a_restore_without_consumers_warns(void)
+{
+    static char log[1 << 14];
+    FILE *f = fmemopen(log, sizeof log, "w");
+    begin(1);
+    configure("CREATE", "S", INTEREST);
+    create_consumer(0);
+    sim_server_log(w.rig.servers[0], f);
+    for (unsigned without = 0; without < 2; without++) {
+        back_up(w.backups, !without);
+        restore(w.backups);
+        fflush(f);
+        CU_ASSERT((strstr(log, "has no consumers") != NULL) == without);
+    }
+    end();
+    fclose(f);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_restore_without_consumers_warns),
     UNIT_TEST(a_source_copies_each_message_once),
     UNIT_TEST(an_older_stream_brings_its_backlog_back),
     UNIT_TEST(an_interest_stream_waits_for_its_consumers),

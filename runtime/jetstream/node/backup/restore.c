@@ -396,6 +396,12 @@ static void open_stream(struct js_restore *r)
         js_restore_opened(r, &(struct js_task_result){.failure = &why}, NULL);
         return;
     }
+    if (consumers == NULL && r->config.retention == RETENTION_INTEREST &&
+        !slice_starts(slice_str(r->name), SLICE_LIT("$MQTT_")))
+        log_wrn(r->node->options.log,
+                "The backup of interest stream '%.*s > %s' has no consumers. If the Go server or an earlier "
+                "release made it, the stream drops its messages: restore it with limits retention instead",
+                LOG_SLICE(account), r->name);
     r->busy = true;
     r->task = (struct js_task){.kind = JS_STREAM_CREATE,
                                .account = account,
