@@ -1,6 +1,7 @@
 /* Feeds: their lifetime, the order of their requests to JetStream, and what their consumers deliver. */
 #include "mqtt/session_private.h"
 
+#include "base/pull_cancel.h"
 #include "delivery/withheld.h"
 #include <midge/ack.h>
 #include <stdio.h>
@@ -8,9 +9,10 @@
 
 #define QUEUE_BYTES_MAX \
     ((size_t)16 << 20) /* beyond this a session's waiting messages are loaded by sequence */
-#define RETRY_DELAY (MQTT_SECOND / 2)
-#define GAP_DELAY   (MQTT_SECOND / 20)
-#define PULL_EXPIRY (4 * MQTT_SECOND)
+#define RETRY_DELAY  (MQTT_SECOND / 2)
+#define GAP_DELAY    (MQTT_SECOND / 20)
+#define PULL_SUBJECT "$JS.API.CONSUMER.MSG.NEXT.$MQTT_msgs.%s"
+#define PULL_EXPIRY  (4 * MQTT_SECOND)
 
 enum {
     REQUESTS_MAX = 64, /* of one session at a time */
@@ -250,12 +252,22 @@ static void pull(struct mqtt_feed *f, uint32_t batch)
 {
     struct mqtt_session *s = f->session;
     char subject[2 * MQTT_NAME], body[MQTT_NAME];
-    snprintf(subject, sizeof subject, "$JS.API.CONSUMER.MSG.NEXT.$MQTT_msgs.%s", f->consumer->durable);
+    snprintf(subject, sizeof subject, PULL_SUBJECT, f->consumer->durable);
     snprintf(body, sizeof body, "{\"batch\":%u,\"expires\":%lld}", batch, (long long)PULL_EXPIRY);
     f->credit = batch;
     mqtt_feed_retry(f, PULL_EXPIRY + MQTT_SECOND);
     mqtt_publish_with_reply(s->account, s->loop, slice_str(subject), slice_str(f->consumer->deliver),
                             slice_str(body));
+}
+
+/* A subscriber of `#` on this server would keep the request alive at a consumer on another. */
+static void cancel_pull(const struct mqtt_feed *f)
+{
+    char subject[2 * MQTT_NAME], body[2 * MQTT_NAME];
+    snprintf(subject, sizeof subject, PULL_SUBJECT, f->consumer->durable);
+    snprintf(body, sizeof body, PULL_CANCEL "%s", f->consumer->deliver);
+    mqtt_publish_internal(f->session->account, f->session->loop, slice_str(subject), SLICE_EMPTY,
+                          slice_str(body));
 }
 
 void mqtt_feeds_pull(struct mqtt_session *s, uint32_t room)
@@ -428,6 +440,8 @@ void mqtt_feed_mute(struct mqtt_feed *f)
     struct mqtt_session *s = f->session;
     struct mqtt_listener *l = f->listener;
     net_disarm(s->loop, &f->timer);
+    if (f->shared && f->credit > 0)
+        cancel_pull(f);
     f->listener = NULL;
     f->credit = 0;
     f->gap = false;

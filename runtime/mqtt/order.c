@@ -1,4 +1,4 @@
-/* Keeps a live message from overtaking the stored ones that its session has yet to send.
+/* Keeps a live message from overtaking the stored and retained ones that its session has yet to send.
  *
  * While `order.ahead` is not 0, publishers post their messages to the session's loop instead of writing them
  * to the outbox. Each then waits for the newest stored message that the session knows of. The order gives way
@@ -17,7 +17,8 @@ struct mqtt_live {
     struct net_task task;
     struct mqtt_session *session; /* a reference, until the task has run */
     struct mqtt_live *next;
-    uint64_t after; /* the sequence of the stored message that it follows */
+    uint64_t after;        /* the sequence of the stored message that it follows */
+    bool follows_retained; /* some were waiting when it came */
     size_t size;
     struct mqtt_out out;
     uint8_t bytes[];
@@ -33,8 +34,8 @@ static uint64_t passed(const struct mqtt_session *s)
 void mqtt_order_update(struct mqtt_session *s)
 {
     struct mqtt_order *o = &s->order;
-    bool behind = s->reader != NULL &&
-                  (o->first != NULL || s->queue.publishes.unsent != NULL || passed(s) < s->reading.newest);
+    bool behind = o->first != NULL || s->queue.retained.first != NULL ||
+                  (s->reader != NULL && (s->queue.publishes.unsent != NULL || passed(s) < s->reading.newest));
     if (behind && !o->behind) {
         o->progress_at = s->loop->now;
         atomic_fetch_add(&o->ahead, 1);
@@ -62,7 +63,8 @@ static void end_first(struct mqtt_session *s)
 
 bool mqtt_order_is_next(const struct mqtt_session *s)
 {
-    return s->order.first != NULL && s->order.first->after <= passed(s);
+    return s->order.first != NULL && s->order.first->after <= passed(s) &&
+           (!s->order.first->follows_retained || s->queue.retained.first == NULL);
 }
 
 int64_t mqtt_order_send(struct mqtt_session *s)
@@ -80,7 +82,8 @@ static void run_live(struct net_task *task, struct net_loop *l)
     struct mqtt_live *m = CONTAINER_OF(task, struct mqtt_live, task);
     struct mqtt_session *s = m->session;
     (void)l;
-    m->after = s->reading.newest;
+    m->after = s->reader != NULL ? s->reading.newest : 0;
+    m->follows_retained = s->queue.retained.first != NULL;
     s->order.bytes += m->size;
     QUEUE_APPEND(&s->order, m, next);
     if (mqtt_order_send(s) != 0) {

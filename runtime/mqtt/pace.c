@@ -43,11 +43,13 @@ void mqtt_pace_sent(struct mqtt_session *s, const struct mqtt_message *m)
     q->sent_at = s->loop->now;
 }
 
-/* A client that lets QoS 0 pile up and makes no progress is a slow consumer. The keep alive finds a dead one.
- */
+/* A client that lets QoS 0 pile up and makes no progress is a slow consumer. The keep alive finds a dead one,
+ * so a client that has one may fall further behind. */
 bool mqtt_is_paced(struct client *c, bool wrote)
 {
     const struct mqtt_session *s = mqtt_of(c)->session;
+    if (s != NULL && mqtt_of(c)->keep_alive > 0 && pending_of(c) != SIZE_MAX)
+        return true;
     if (s == NULL || s->queue.largest == 0)
         return false;
     outbox_lock(&c->conn.out);

@@ -84,6 +84,7 @@ void mqtt_queue_retained(struct mqtt_session *s, struct mqtt_filter *f, const ch
     s->changes += f->qos > 0 && found.count > 0;
     if (!ok)
         mqtt_fail_for(s->client, MQTT_QUOTA, "too many retained messages are waiting for the session");
+    mqtt_order_update(s);
     mqtt_session_wake(s);
 }
 
@@ -359,6 +360,7 @@ static bool admit_next(struct mqtt_session *s)
     e->qos = e->message->qos < e->filter->qos ? e->message->qos : e->filter->qos;
     e->options = e->filter->options;
     if (e->qos == 0 && q->publishes.unsent == NULL) {
+        s->order.progress_at = s->loop->now;
         if (put(s, e, e->message, false))
             mqtt_entry_finish(s, e);
         else

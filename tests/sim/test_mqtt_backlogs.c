@@ -465,7 +465,77 @@ static void a_queue_whose_entry_is_damaged_is_restored_with_its_messages(void)
     end();
 }
 
+static void the_backlog_of_a_blocked_socket_stays_in_the_store(void)
+{
+    enum { PIECES = 64, SIZE = 60000 };
+    add_server("", JETSTREAM);
+    struct sim_client *c = log_in(0, 's', false), *publisher = log_in(0, 'p', false);
+    struct sim_client *observer = sim_client_new(servers[0], true);
+    sim_client_send(observer, "SUB $MQTT.sub.* 1\r\n");
+    NEED(exchange(c, SUBSCRIBE_T, SUBACK));
+    sim_client_pause(c, true);
+    for (int i = 0; i < PIECES; i++)
+        publish(publisher, TO("t", 1), 'x', SIZE);
+    size_t delivered = sim_client_received(observer).len;
+    CU_ASSERT_TRUE(delivered > SIZE && delivered < (size_t)PIECES * SIZE / 4);
+    sim_client_pause(c, false);
+    sim_server_run(servers[0], 10 * SECOND);
+    CU_ASSERT_TRUE(sim_client_received(c).len > (size_t)PIECES * SIZE);
+    end();
+}
+
+static void a_subscriber_of_qos0_may_stall_within_its_keep_alive(void)
+{
+    enum { SIZE = 800000 };
+    add_server("", JETSTREAM);
+    struct sim_client *c = sim_peer_new(servers[0], MQTT_PORT);
+    NEED(exchange(c, SLICE_LIT("\x10\x0d\0\4MQTT\4\2\0\x78\0\1s"), SLICE_LIT("\x20\2\0\0")));
+    NEED(exchange(c, SLICE_LIT("\x82\6\0\1\0\1t\0"), SLICE_LIT("\x90\3\0\1\0")));
+    sim_client_pause(c, true);
+    publish(log_in(0, 'p', false), TO("t", 1), 'x', SIZE);
+    sim_server_run(servers[0], 25 * SECOND);
+    sim_client_pause(c, false);
+    sim_server_run(servers[0], SECOND);
+    CU_ASSERT_TRUE(!sim_client_is_closed(c) && sim_client_received(c).len > SIZE);
+    end();
+}
+
+static void a_member_that_has_left_gets_no_message_beside_a_wide_filter(void)
+{
+    const slice join = SLICE_LIT("\x82\x0f\0\1\0\x0a$share/g/t\1");
+    grow_to(3);
+    struct sim_client *c = log_in(0, 's', false), *publisher = log_in(0, 'p', false);
+    NEED(exchange(c, join, SUBACK));
+    for (unsigned i = 0; i < 3; i++) {
+        NEED(exchange(log_in(i, (char)('a' + i), false), SLICE_LIT("\x82\6\0\1\0\1#\1"), SUBACK));
+        subscribe_and_leave(i, (char)('x' + i), join);
+        publish(publisher, TO("t", 1), '1', 1);
+        publish(publisher, TO("t", 1), '2', 1);
+        CU_ASSERT_TRUE(receives(c, "12"));
+    }
+    end();
+}
+
+static void a_live_message_follows_the_retained_ones(void)
+{
+    add_server("", JETSTREAM);
+    struct sim_client *c = log_in(0, 's', false), *publisher = log_in(0, 'p', false);
+    for (uint8_t name = 'a'; name <= 'z'; name++)
+        publish(publisher,
+                (struct codec_mqtt_publish){.topic = slice_make(&name, 1), .qos = 1, .retain = true}, 'x',
+                60000);
+    sim_client_put(c, SLICE_LIT("\x82\6\0\1\0\1#\0\x30\4\0\1t!"));
+    sim_server_run(servers[0], 5 * SECOND);
+    slice in = sim_client_received(c);
+    CU_ASSERT_TRUE(in.len > (size_t)26 * 60000 && in.ptr[in.len - 1] == '!');
+    end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_live_message_follows_the_retained_ones),
+    UNIT_TEST(the_backlog_of_a_blocked_socket_stays_in_the_store),
+    UNIT_TEST(a_subscriber_of_qos0_may_stall_within_its_keep_alive),
+    UNIT_TEST(a_member_that_has_left_gets_no_message_beside_a_wide_filter),
     UNIT_TEST(a_wider_filter_inherits_only_the_backlog_of_the_old_one),
     UNIT_TEST(filters_that_arrive_together_share_a_save),
     UNIT_TEST(limits_and_purges_spare_the_entries_of_a_replicated_stream),

@@ -205,7 +205,9 @@ static void cancel(struct consumer *c, slice target, int64_t now)
 
 void consumer_pull(struct consumer *c, const struct consumer_request *r, int64_t now)
 {
-    if (r->reply.len == 0)
+    if (r->reply.len == 0 && slice_starts(r->data, SLICE_LIT(PULL_CANCEL "$MQTT.sub."))) /* mqtt/feed.c */
+        cancel(c, slice_from(r->data, sizeof PULL_CANCEL - 1), now);
+    else if (r->reply.len == 0)
         cancel(c, pull_cancel_target(r->data), now);
     else if (!is_push(c) && level_is_too_high(r->hdr))
         (void)refuse(c, r->reply, "412 Required Api Level");
