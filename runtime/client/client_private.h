@@ -4,6 +4,8 @@
 
 #include "client/client_protocol.h"
 
+#include <midge/subject.h>
+
 /* The block that its listener has; NULL: the server's settings hold. */
 static inline const struct client_listener *client_listener(const struct client *c)
 {
@@ -171,12 +173,13 @@ void client_begin_origin(struct client *c);
 void client_report(struct client *c, enum client_event_kind news, const char *reason, bool silent);
 
 /* client_pub.c */
-/* The checks that need only the line: false when the connection was closed. */
+/* Returns true if client_pub_line has nothing to report. */
 static inline bool client_pub_line_is_plain(const struct client *c, const struct codec_client_pub *pub)
 {
-    return pub->size <= c->principal.max_payload && !c->pedantic; /* there is nothing to check */
+    return pub->size <= c->principal.max_payload && (!c->pedantic || codec_subject_is_literal(pub->subject));
 }
-/* `have`: what has come of the payload. */
+/* Reports what is wrong with a publish's line. Returns false if it has closed the connection. `have` is the
+ * part of the payload that has arrived. */
 bool client_pub_line(struct client *c, const struct codec_client_pub *pub, slice have);
 /* Publish; payload has CRLF behind it. `body` (may be NULL) is where the payload stands. */
 void client_publish_now(struct client *c, const struct codec_client_pub *pub, slice payload,

@@ -116,6 +116,19 @@ static void no_message_of_a_burst_passes_a_guard(void)
     sim_server_free(server);
 }
 
+static void a_pedantic_client_gets_an_error_for_each_invalid_subject(void)
+{
+    start("");
+    struct sim_client *c = subscriber("SUB a.> 1\r\n");
+    sim_client_send(publisher, "CONNECT {\"verbose\":false,\"pedantic\":true}\r\n");
+    for (unsigned n = 1; n <= BURST; n++)
+        sim_client_send(publisher, n % 30 == 0 ? "PUB a.*.%u 0\r\n\r\n" : "PUB a.b.%u 0\r\n\r\n", n);
+    CU_ASSERT_EQUAL(sim_client_count(publisher, "Invalid Publish Subject"), BURST / 30);
+    CU_ASSERT_EQUAL(sim_client_count(c, "MSG a.b."), BURST - BURST / 30);
+    CU_ASSERT(in_runs > BURST / 2);
+    sim_server_free(server);
+}
+
 static void a_weighted_mapping_decides_for_each_message(void)
 {
     static const char *const configs[] = {
@@ -473,6 +486,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_run_ends_at_a_subject_with_other_receivers),
     UNIT_TEST(permissions_hold_for_each_subject_of_a_run),
     UNIT_TEST(acks_reach_their_consumer_as_runs),
+    UNIT_TEST(a_pedantic_client_gets_an_error_for_each_invalid_subject),
     UNIT_TEST(a_weighted_mapping_decides_for_each_message),
 };
 UNIT_MAIN("runs of messages", tests)
