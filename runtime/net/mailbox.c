@@ -1,6 +1,7 @@
 #include "net/mailbox.h"
 
 #include "base/container_of.h"
+#include "base/prefetch.h"
 
 #include <stdalign.h>
 #include <stdlib.h>
@@ -9,6 +10,8 @@
 #define CHUNK_MIN 1024
 #define CHUNK_MAX 65536
 #define ALIGN     alignof(max_align_t)
+
+enum { CACHE_LINE = 64, LINES_AHEAD = 4, LOOK_AHEAD = 256 }; /* A small message takes about four lines. */
 
 struct mail_chunk {
     struct mail_chunk *next;
@@ -170,6 +173,10 @@ void *mailbox_next(struct mailbox *m)
         return NULL;
     struct entry *e = (struct entry *)(void *)(m->taken->data + m->at);
     m->at += e->size;
+    /* Another processor has written the entries, so each would begin with a miss of the cache. */
+    for (size_t at = m->at + LOOK_AHEAD, end = at + LINES_AHEAD * CACHE_LINE; at < end && at < m->taken->len;
+         at += CACHE_LINE)
+        prefetch(m->taken->data + at);
     m->done_count++;
     m->done_bytes += e->size;
     return e + 1;

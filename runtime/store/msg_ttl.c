@@ -6,7 +6,7 @@
 
 slice msg_header(slice hdr, slice name)
 {
-    while (hdr.len > 0) {
+    while (hdr.len > name.len) {
         const uint8_t *end = memchr(hdr.ptr, '\n', hdr.len);
         size_t len = end == NULL ? hdr.len : (size_t)(end - hdr.ptr) + 1;
         slice line = slice_first(hdr, len);

@@ -2,6 +2,7 @@
 #include "base/heap.h"
 #include "base/prefetch.h"
 #include "base/table_bulk.h"
+#include "codec/bytes.h"
 #include "store/subject_filter.h"
 #include "store/subject_memory.h"
 #include "store/subject_tree.h"
@@ -26,10 +27,10 @@ struct subject_index {
 
 static struct subject_item *find(struct subject_index *x, slice subject)
 {
-    if (x->recent != NULL && slice_eq(subject_of(x->recent), subject))
+    if (x->recent != NULL && bytes_equal(subject_of(x->recent), subject))
         return x->recent;
     struct table_link *link = table_first(&x->items, table_hash(&x->items, subject));
-    while (link != NULL && !slice_eq(subject_of(CONTAINER_OF(link, struct subject_item, link)), subject))
+    while (link != NULL && !bytes_equal(subject_of(CONTAINER_OF(link, struct subject_item, link)), subject))
         link = table_next(link);
     x->recent = CONTAINER_OF(link, struct subject_item, link);
     return x->recent;
@@ -426,6 +427,8 @@ void subject_index_prefetch_many(const struct subject_index *x, const slice *sub
     for (size_t i = 0; i < count; i++) {
         if (chains[i] != NULL && chains[i]->hash != hashes[i])
             prefetch(chains[i]->next);
+        else if (chains[i] != NULL) /* An append or a removal changes the leaf's count. */
+            prefetch(CONTAINER_OF(chains[i], const struct subject_item, link)->leaf);
     }
 }
 

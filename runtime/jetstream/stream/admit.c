@@ -34,10 +34,10 @@ static enum verdict admit_last_seq(struct incoming *d)
 {
     uint64_t want;
     struct store_state st;
-    store_state(d->s->store, &st);
-    uint64_t last = st.last + d->s->inflight.msgs + d->batch->msgs;
     if (!header_number(&d->headers, HEADER_EXPECTED_LAST_SEQ, &want))
         return VERDICT_PASS;
+    store_state(d->s->store, &st);
+    uint64_t last = st.last + d->s->inflight.msgs + d->batch->msgs;
     if (want != last)
         return refuse_sequence(d, HEADER_EXPECTED_LAST_SEQ, last);
     return d->batch->msgs > 0 ? refuse(d, JS_ERR_STREAM_WRONG_LAST_SEQUENCE_CONSTANT) : VERDICT_PASS;

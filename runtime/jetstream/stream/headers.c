@@ -44,8 +44,10 @@ static void note(struct headers *h, slice line)
 
 void headers_read(struct headers *h, slice block)
 {
+    const slice usual = SLICE_LIT("NATS/1.0\r\n");
     h->found = 0;
-    for (size_t at = line_end(block, 0); at + 2 < block.len;) {
+    /* The last line, which is empty, is too short for a name. */
+    for (size_t at = slice_starts(block, usual) ? usual.len - 2 : line_end(block, 0); at + 4 < block.len;) {
         at += 2;
         size_t end = line_end(block, at);
         slice line = slice_make(block.ptr + at, end - at);

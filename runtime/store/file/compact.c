@@ -146,6 +146,11 @@ static struct compaction *compaction_of(struct block_job *j)
     return (struct compaction *)j;
 }
 
+static void prepare(struct block_job *j)
+{
+    j->learned.tombs_known = j->block->tombs_known; /* A block never forgets them. */
+}
+
 static enum store_rc work(struct block_job *j)
 {
     struct compaction *c = compaction_of(j);
@@ -161,7 +166,8 @@ static enum store_rc work(struct block_job *j)
     enum store_rc rc = block_job_read(j, &c->plain);
     if (rc != STORE_OK)
         return rc;
-    tombstones_learn(&j->learned, buf_view(&c->plain));
+    if (!j->learned.tombs_known)
+        tombstones_learn(&j->learned, buf_view(&c->plain));
     return tombstones_collect(buf_view(&c->plain), &c->tombstones) ? STORE_OK : STORE_NO_MEMORY;
 }
 
@@ -245,6 +251,7 @@ enum store_rc compaction_start(struct block *b)
 {
     static const struct block_job_ops ops = {.kind = BLOCK_JOB_COMPACT,
                                              .size = sizeof(struct compaction),
+                                             .prepare = prepare,
                                              .work = work,
                                              .again = prepare_second_run,
                                              .apply = apply,

@@ -582,6 +582,8 @@ enum store_rc block_part(struct block *, uint64_t seq, struct image **);
 bool block_has_part(const struct block *, uint64_t seq);
 /* Finds the places in the block's whole content, whose checksums were verified. */
 void places_learn(struct block *, slice plain);
+/* Like places_learn, but leaves out the signatures, which a summary does not use. */
+void places_learn_unsigned(struct block *, slice plain);
 /* The same for content as it was read. If a record is damaged, no place can be ruled out by its subjects. */
 void places_learn_unverified(struct block *, struct byte_buf *plain);
 /* A message record was put at the end of the block. */

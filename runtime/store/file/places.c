@@ -68,7 +68,9 @@ static void sign(struct places *p, struct signature subject)
     }
 }
 
-void places_note(struct block *b, uint64_t seq, uint64_t at, struct signature subject)
+/* Counts a record in the last window, or begins the next. `subject` is NULL if the windows get no signatures.
+ */
+static inline void note(struct block *b, uint64_t seq, uint64_t at, const struct signature *subject)
 {
     struct places *p = &b->places;
     if (!p->known)
@@ -79,11 +81,17 @@ void places_note(struct block *b, uint64_t seq, uint64_t at, struct signature su
         places_forget(b); /* it is read whole, or they are learned when it is read the next time */
         return;
     }
-    sign(p, subject);
+    if (subject != NULL)
+        sign(p, *subject);
     p->records++;
 }
 
-void places_learn(struct block *b, slice plain)
+void places_note(struct block *b, uint64_t seq, uint64_t at, struct signature subject)
+{
+    note(b, seq, at, &subject);
+}
+
+static void learn(struct block *b, slice plain, bool signs)
 {
     struct record r;
     uint64_t last = 0;
@@ -94,11 +102,24 @@ void places_learn(struct block *b, slice plain)
     for (; at < plain.len && record_peek(plain.ptr + at, plain.len - at, &r) == RECORD_GOOD; at += r.size) {
         if (r.kind != RECORD_MESSAGE || r.seq <= last)
             continue;
-        places_note(b, r.seq, at, signature_of_subject(r.subject));
+        if (signs)
+            places_note(b, r.seq, at, signature_of_subject(r.subject));
+        else
+            note(b, r.seq, at, NULL);
         last = r.seq;
     }
     if (at != plain.len)
         places_forget(b);
+}
+
+void places_learn(struct block *b, slice plain)
+{
+    learn(b, plain, true);
+}
+
+void places_learn_unsigned(struct block *b, slice plain)
+{
+    learn(b, plain, false);
 }
 
 void places_learn_unverified(struct block *b, struct byte_buf *plain)

@@ -159,7 +159,7 @@ static enum store_rc build_from_file(struct summary_job *s)
     enum store_rc rc = s->builder != NULL ? block_job_read(j, &plain) : STORE_NO_MEMORY;
     if (rc == STORE_OK) {
         s->size = j->file.size;
-        places_learn(&j->learned, buf_view(&plain));
+        places_learn_unsigned(&j->learned, buf_view(&plain));
         places_take_pieces(&j->learned, j->file.piece, j->file.piece_count);
         j->file.piece = NULL;
         if (!add_places(s->builder, &j->learned.places, j->file.compressed) ||
