@@ -11,7 +11,7 @@
 #define CHUNK_MAX 65536
 #define ALIGN     alignof(max_align_t)
 
-enum { CACHE_LINE = 64, LINES_AHEAD = 4, LOOK_AHEAD = 256 }; /* A small message takes about four lines. */
+enum { CACHE_LINE = 64, PREFETCH_BYTES = 256 }; /* A small message takes about that many bytes. */
 
 struct mail_chunk {
     struct mail_chunk *next;
@@ -173,9 +173,9 @@ void *mailbox_next(struct mailbox *m)
         return NULL;
     struct entry *e = (struct entry *)(void *)(m->taken->data + m->at);
     m->at += e->size;
-    /* Another processor has written the entries, so each would begin with a miss of the cache. */
-    for (size_t at = m->at + LOOK_AHEAD, end = at + LINES_AHEAD * CACHE_LINE; at < end && at < m->taken->len;
-         at += CACHE_LINE)
+    /* Another processor has written the entries, so each would begin with a cache miss. */
+    size_t ahead = m->at + PREFETCH_BYTES;
+    for (size_t at = ahead; at < ahead + PREFETCH_BYTES && at < m->taken->len; at += CACHE_LINE)
         prefetch(m->taken->data + at);
     m->done_count++;
     m->done_bytes += e->size;
