@@ -306,6 +306,11 @@ static size_t prune(const struct tier_listing *l, const struct listed_stream *s,
     size_t count = 0;
     if (!all && owner != NULL && tier_count_lacking(s, owner) > 0) /* An orphan may have what it lacks. */
         return 0;
+    if (all && !deletes && s->current != NULL && s->current->problem == NULL) {
+        output_line("%s is a whole stream with %llu messages (%s)", s->prefix,
+                    (unsigned long long)s->current->c.manifest.msgs, state_of(s, s->current));
+        output_flush();
+    }
     for (size_t n = 0; n < 2 * s->count; n++) {
         const struct listed_object *o = &s->objects[n < s->count ? n : n - s->count];
         if (o->object.is_checkpoint != (n < s->count) || (!all && !is_orphan(owner, o->object)))
@@ -513,7 +518,8 @@ static struct choice choose_named(const struct tier_listing *l, const char *want
              wanted);
 }
 
-/* A deleted stream counts only if no other has its name. */
+/* A deleted stream counts only if no other has its name, or with --replace. The stream to be replaced may
+ * then be one that an application has created after the deletion. */
 static struct choice choose_current(const struct tier_listing *l, const char *name)
 {
     const struct listed_stream *s = l->streams;
@@ -524,7 +530,7 @@ static struct choice choose_current(const struct tier_listing *l, const char *na
             live++;
         }
     }
-    if (l->count > 1 && live != 1)
+    if (l->count > 1 && (live != 1 || flag_on("replace")))
         cli_fail(CLI_USAGE,
                  "the tier has %zu streams %s: choose with --account or --id, which `midge tier ls` shows",
                  l->count, name);
@@ -687,8 +693,13 @@ static void remove_existing(struct choice c, const char *name)
         cli_fail(CLI_FAILED, "%s", e.text);
     (void)choose(name); /* The checkpoint may have gone before the marker came. */
     slice reply = api_try(cli_format("STREAM.DELETE.%s", name), SLICE_EMPTY);
-    if (api_error(reply) != API_STREAM_NOT_FOUND) /* The info of a damaged stream says that too. */
-        api_check(reply, cli_format("stream %s", name));
+    if (api_error(reply) == API_STREAM_NOT_FOUND) /* The info of a damaged stream says that too. */
+        return;
+    api_check(reply, cli_format("stream %s", name));
+    output_line(
+        "Deleted stream %s, but none of its objects. If the recovery fails, repeat it without --replace",
+        name);
+    output_flush();
 }
 
 static void warn_of_expiry(const struct checkpoint *c)

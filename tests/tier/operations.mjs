@@ -261,6 +261,21 @@ await runAll({
         return peer;
     },
 
+    async 'a recovery does not prefer the replacement of a deleted stream, and prune names what it deletes'() {
+        const { peer } = await start();
+        const { id } = await listed(peer, 'S');
+        await command(peer, 'stream', 'rm', 'S', '--force');
+        await command(peer, 'stream', 'add', 'S', '--subjects', 'S.*', ...FLAGS);
+        await settled(peer, 'S', 0);
+        await until('the deletion is in the tier', async () => /deleted/.test(await command(peer, 'tier', 'ls', '-c', peer.config)));
+        assert.match((await recover(peer, 'S', '--replace')).text, /choose with --account or --id/);
+        assert.match((await midge(peer, 'tier', 'prune', '-c', peer.config)).text, new RegExp(`S/${id} .*100 messages`));
+        assert.match((await recover(peer, 'S', '--replace', '--id', id, '--replicas', 3)).text, /^(?=.*Deleted stream S).*10074/s);
+        await succeeds(recover(peer, 'S', '--id', id));
+        await hasEverything(peer);
+        return peer;
+    },
+
     async 'a recovery can lift the limit that has removed its messages, and passes over a tier that was turned off'() {
         const { peer } = await start();
         const older = ['--replace', '--checkpoint', (await listed(peer, 'S')).checkpoint_name];
