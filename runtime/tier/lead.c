@@ -94,12 +94,19 @@ static int64_t age_of(const struct tier *t, int64_t ts)
     return ts >= t->view.wall ? 0 : (int64_t)min_u64((uint64_t)wrap_sub(t->view.wall, ts), AGE_MAX);
 }
 
-/* The local limits of a server's streams may add up to more than max_file_store. */
-static bool is_disk_tight(struct tier *t)
+/* Returns whether the stream has to free its disk early. The local limits of a server's streams may add up to
+ * more than max_file_store. A tier without a local limit is only a copy. */
+static bool must_yield(const struct tier *t)
 {
     int64_t limit = atomic_load(t->service->disk_limit);
-    return limit > 0 &&
+    return (t->settings.local_bytes >= 0 || t->settings.local_age > 0 || t->recall_waits) && limit > 0 &&
            atomic_load(t->service->disk_used) - tier_service_cached(t->service) > limit - limit / 10;
+}
+
+void tier_watch_disk(struct tier *t)
+{
+    if (t != NULL && t->view.leads && must_yield(t) && local_state(t).bytes > 0)
+        t->options.wake(t->options.hooks.ctx);
 }
 
 /* Returns the position after the last segment that should leave the disks. A stale one whose index cannot be
@@ -115,7 +122,7 @@ static size_t end_of_excess(struct tier *t)
         bool goes =
             s->last <= m->evicted || (c->local_bytes >= 0 && bytes > (uint64_t)c->local_bytes) ||
             (c->local_age > 0 && tier_is_time(t, t->view.now + c->local_age - age_of(t, s->newest_ts))) ||
-            (i == first && (c->local_bytes >= 0 || c->local_age > 0) && is_disk_tight(t));
+            (i == first && must_yield(t));
         if (!goes && !(s->stale && t->troubles[TIER_READING].backoff.failures > 0))
             break;
         bytes -= min_u64(bytes, s->bytes);
@@ -178,14 +185,22 @@ static bool has_to_flush(const struct tier *t)
     return t->flushes && t->leading.waiting_seq != 0 && t->leading.waiting_seq <= t->flush_through;
 }
 
+/* Returns how many bytes are worth an early upload. Smaller backlogs add up to 1% of max_file_store at most,
+ * and wait, so that a disk which other streams have filled does not cause an upload for each message. */
+static uint64_t early_upload_size(const struct tier *t)
+{
+    return (uint64_t)(atomic_load(t->service->disk_limit) / 100 / atomic_load(&t->service->tiers));
+}
+
 static bool is_upload_due(struct tier *t)
 {
     const struct tier_settings *c = &t->settings;
     int64_t interval =
         c->local_age > 0 && c->local_age < c->upload_interval ? c->local_age : c->upload_interval;
     uint64_t pending = tier_pending_bytes(t);
-    bool is_large =
-        pending >= segment_size(c) || (t->leading.full_size > 0 && pending >= t->leading.full_size);
+    bool is_large = pending >= segment_size(c) ||
+                    (t->leading.full_size > 0 && pending >= t->leading.full_size) ||
+                    (must_yield(t) && pending >= early_upload_size(t));
     if (t->flushes)
         return has_to_flush(t);
     if (t->leading.waiting_seq == 0 || (!is_large && !tier_is_time(t, t->leading.waiting_since + interval)))

@@ -169,16 +169,36 @@ static enum store_rc gather(struct tier *t, struct recall *r)
 }
 
 /* A recall must not fill the disk that other streams use. */
+static bool fits_disk(const struct tier *t)
+{
+    int64_t limit = atomic_load(t->service->disk_limit), remote = (int64_t)t->manifest.remote_bytes;
+    return limit < 0 || remote == 0 ||
+           atomic_load(t->service->disk_used) - tier_service_cached(t->service) + remote <= limit;
+}
+
+/* Without uploads, new messages would fill the disk for good. */
+void tier_review_recall(struct tier *t, bool leads)
+{
+    bool is_off = !t->settings.on || t->recall_waits;
+    bool waits = leads && is_off && t->settings.is_possible && !fits_disk(t);
+    if (waits == t->recall_waits)
+        return;
+    tier_step_down(t);
+    t->settings.on = t->recall_waits = waits;
+    t->changes++;
+    if (!waits)
+        return;
+    t->troubles[TIER_SAVING].backoff = (struct backoff){0}; /* has_room may have reported the same. */
+    tier_log(t, 2, "%s", TIER_RECALL_WAITS_TEXT);
+}
+
 static bool has_room(struct tier *t)
 {
-    int64_t limit = atomic_load(t->service->disk_limit);
     if (!tier_is_time(t, t->troubles[TIER_SAVING].backoff.retry_at))
         return false;
-    if (limit < 0 || atomic_load(t->service->disk_used) - tier_service_cached(t->service) +
-                             (int64_t)t->manifest.remote_bytes <=
-                         limit)
+    if (fits_disk(t))
         return true;
-    tier_note(t, TIER_SAVING, "its messages would exceed max_file_store, so they stay in the tier");
+    tier_note(t, TIER_SAVING, TIER_NO_ROOM_TEXT);
     return false;
 }
 

@@ -44,6 +44,7 @@ struct tier_service {
     _Atomic int64_t full_until;    /* a put has found the bucket full, so garbage has no grace period */
     _Atomic int64_t crowded_until; /* a stream has found `uploads` exhausted */
     atomic_int flushes, intakes;   /* that are running */
+    atomic_int tiers;              /* that are open */
     struct tier_place place;       /* its hashes are constant after the start */
 
     pthread_mutex_t lock; /* for the rest; it never covers I/O */

@@ -7,6 +7,7 @@
 
 #define RETRY_FIRST   (100 * TIER_MS)
 #define SLOT_AGAIN    (50 * TIER_MS)
+#define ROOM_AGAIN    (3 * TIER_SECOND)  /* No event marks that a recall fits the disk. */
 #define LAG_TOLERATED (60 * TIER_SECOND) /* beyond the upload interval */
 
 enum { RETRY_DOUBLINGS = 5 };
@@ -282,6 +283,7 @@ static struct tier *tier_new(const struct tier_options *o)
     t->reported_bytes = local_state(t).bytes;
     env_random(t->service->env, &t->manifest.subjects.seed, sizeof t->manifest.subjects.seed);
     pthread_mutex_init(&t->saving.lock, NULL);
+    atomic_fetch_add(&t->service->tiers, 1);
     return t;
 }
 
@@ -327,6 +329,7 @@ void tier_end(struct tier *t)
     manifest_free(&t->manifest);
     buf_free(&t->members.ids);
     report_remote(t, 0);
+    atomic_fetch_sub(&t->service->tiers, 1);
     t->closed = true;
     for (struct tier_job *job; (job = t->queued) != NULL; complete_job(job))
         t->queued = job->next;
@@ -349,6 +352,7 @@ void tier_configure(struct tier *t, const struct tier_settings *settings)
     if (settings->seize != t->settings.seize)
         t->troubles[TIER_CLAIMING].backoff.retry_at = t->leading.seizing_since = t->leading.audit_at = 0;
     t->settings = *settings;
+    t->recall_waits = false;
     t->leading.skipped = 0;
     t->leading.collect_at = 0;
     t->requests++;
@@ -403,8 +407,9 @@ void tier_step_down(struct tier *t)
 
 int64_t tier_turn(struct tier *t, const struct tier_view *view)
 {
+    tier_review_recall(t, view->leads);
     t->view = *view;
-    t->due = TIER_NEVER;
+    t->due = t->recall_waits ? view->now + ROOM_AGAIN : TIER_NEVER;
     if (t->saving.rolled_back)
         return view->now + TIER_SECOND;
     if (!view->busy)
@@ -479,10 +484,10 @@ void tier_status(struct tier *t, struct tier_status *out)
 {
     const struct manifest *m = &t->manifest;
     bool waits = t->leading.waiting_seq > m->uploaded;
-    *out = (struct tier_status){.state = tier_is_recovering(t) ? "recovering"
-                                         : t->settings.on      ? "on"
-                                         : m->count > 0        ? "recalling"
-                                                               : "off",
+    *out = (struct tier_status){.state = tier_is_recovering(t)                ? "recovering"
+                                         : t->settings.on && !t->recall_waits ? "on"
+                                         : m->count > 0                       ? "recalling"
+                                                                              : "off",
                                 .prefix = m->prefix,
                                 .borrowed = m->borrowed > 0 && m->standing == TIER_WRITER,
                                 .read_only = !tier_is_writer(t) || t->leading.refused,
@@ -507,6 +512,8 @@ void tier_status(struct tier *t, struct tier_status *out)
     for (size_t i = 0; i < m->garbage_count; i++)
         out->retained +=
             m->garbage[i].deletions == 0 && (t->settings.reclaim == 0 || tier_reclaims(t, &m->garbage[i]));
+    if (t->recall_waits)
+        out->error = TIER_RECALL_WAITS_TEXT;
     if (out->borrowed)
         out->error = "was recovered, and deletes nothing from its tier until you run `midge tier take-over`";
     if (manifest_size(m) > MANIFEST_SIZE_MAX / 10 * 8)

@@ -27,6 +27,7 @@ struct tier_origin {
 
 struct tier_settings {
     bool on;             /* false: the tier brings its messages back to the disks */
+    bool is_possible;    /* the stream has no feature that rules a tier out */
     int64_t local_bytes; /* -1: no bound */
     int64_t local_age;   /* ns; 0: no bound */
     int64_t upload_interval;
@@ -101,6 +102,9 @@ void tier_step_down(struct tier *);
 /* Makes a leader upload its present messages and a checkpoint at once, unless that fails. The tier may be
  * NULL. */
 void tier_flush(struct tier *);
+/* Asks for a turn if the server's disk is nearly full and this stream could free some of it. Other streams
+ * fill the disk without causing a turn, so call it about once a second. The tier may be NULL. */
+void tier_watch_disk(struct tier *);
 /* Returns whether the local store enforces the limits. */
 bool tier_limits_are_local(const struct tier *);
 /* Returns whether the stream still waits for the checkpoint of its origin. Reads wait meanwhile. */

@@ -129,6 +129,9 @@ struct tier {
     struct tier_service *service; /* constant, like `options` */
     struct tier_options options;
     struct tier_settings settings;
+    /* The tier was turned off, but its messages do not fit the disk. This leader keeps settings.on set
+     * meanwhile. */
+    bool recall_waits;
     struct manifest manifest;
     uint64_t changes;      /* counts what may outdate the checkpoint, from 1 */
     uint64_t purged_after; /* the manifest is torn (frozen.h) until it has the messages up to here */
@@ -435,6 +438,11 @@ static inline bool tier_reclaims(const struct tier *t, const struct tier_garbage
 void tier_collect_garbage(struct tier *);
 
 void tier_adopt_step(struct tier *);
+#define TIER_NO_ROOM_TEXT      "its messages would exceed max_file_store, so they stay in the tier"
+#define TIER_RECALL_WAITS_TEXT "cannot turn its tier off: " TIER_NO_ROOM_TEXT
+/* Sets recall_waits at the start of a turn. It steps down if that changes, as an update of the settings does.
+ */
+void tier_review_recall(struct tier *, bool leads);
 /* Returns true once the disks have all messages again. */
 bool tier_recall_step(struct tier *);
 void tier_recall_abandon(struct tier *);

@@ -13,8 +13,8 @@ enum { STEPS = 70, LATE_SECONDS = 750 };
 void configure(struct tier_run *r, const char *verb, const char *more_metadata)
 {
     const char *metadata =
-        r->tier_on ? text("\"midge.tier.local_bytes\":\"%u\",\"midge.tier.upload_interval\":\"300ms\"%s",
-                          r->local_bytes, more_metadata)
+        r->tier_on ? text("\"midge.tier.local_bytes\":\"%u\",\"midge.tier.upload_interval\":\"%s\"%s",
+                          r->local_bytes, r->uploads_rarely ? "1h" : "300ms", more_metadata)
                    : "";
     (void)ask(r, text(API "STREAM.%s.S", verb), "",
               text("{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":%u,\"max_msgs\":%u,\"max_bytes\":"
@@ -318,11 +318,41 @@ static void end_with_lost_object(struct tier_run *r)
     check_replay(r, ">", 1);
 }
 
+static void publish_bytes(struct tier_run *r, unsigned bytes)
+{
+    for (unsigned sent = 0; sent < bytes && !r->failed; sent += r->messages[r->last].size)
+        publish(r, draw(r, SUBJECTS), false);
+}
+
+/* Publishes go on, although neither a segment nor, after the tier is turned off, the stream fits the disk. */
+static void end_with_small_disk(struct tier_run *r)
+{
+    enum { DISK = 20000 };
+    size_t len = strlen(r->jetstream);
+    r->max_msgs = r->max_bytes = r->local_bytes = 0;
+    r->uploads_rarely = true;
+    configure(r, "UPDATE", "");
+    snprintf(r->jetstream + len, sizeof r->jetstream - len, ", max_file: %d", DISK);
+    end_all(r, EVENT_STOP);
+    heal_servers(r);
+    publish_bytes(r, DISK * 3 / 2);
+    r->tier_on = false;
+    configure(r, "UPDATE", "");
+    inject_fault(r);
+    heal_bucket(r);
+    publish_bytes(r, DISK * 3 / 2);
+    check_replay(r, ">", 1);
+    r->jetstream[len] = '\0';
+    end_all(r, EVENT_STOP);
+    heal_servers(r);
+    end_with_recall(r);
+}
+
 static void finish(struct tier_run *r)
 {
     static void (*const endings[])(struct tier_run *) = {
-        end_with_restart_and_purge, end_with_recall, end_with_recovery,
-        end_with_recovery,          publish_some,    end_with_lost_object};
+        end_with_restart_and_purge, end_with_recall,    end_with_recovery, end_with_recovery, publish_some,
+        end_with_lost_object,       end_with_small_disk};
     heal_servers(r);
     heal_bucket(r);
     r->tier_on = true;
@@ -335,7 +365,7 @@ static void finish(struct tier_run *r)
         (sim_bucket_contains(r->bucket, "message-") || sim_bucket_contains(r->bucket, "s.a.1")))
         violation(r, "9: the bucket has plain text");
     if (!r->failed)
-        endings[draw(r, 6)](r);
+        endings[draw(r, sizeof endings / sizeof endings[0])](r);
     inject_fault(r);
     (void)ask(r, API "STREAM.DELETE.S", "", "", "\"success\":true|\"err_code\":10059");
     if (draw(r, 2) == 0)

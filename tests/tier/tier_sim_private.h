@@ -42,7 +42,7 @@ struct tier_run {
     unsigned isolated; /* a server, or NOBODY */
 
     /* The stream's configuration and messages. */
-    bool tier_on;
+    bool tier_on, uploads_rarely;
     unsigned replicas, local_bytes, max_msgs, max_bytes;
     struct model_message messages[MESSAGES_MAX + 1];
     unsigned last;

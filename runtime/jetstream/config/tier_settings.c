@@ -119,6 +119,7 @@ bool tier_settings_read(const struct stream_config *c, struct tier_settings *out
     const char *feature = s.on ? obstacle(c) : NULL;
     if (feature != NULL)
         return js_fail_text(f, JS_ERR_STREAM_INVALID_CONFIG, "a tier cannot be combined with %s", feature);
+    s.is_possible = obstacle(c) == NULL;
     *out = s;
     return true;
 }

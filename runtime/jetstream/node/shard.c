@@ -4,6 +4,7 @@
 #include "base/memory_budget.h"
 #include "store/subject_index.h"
 #include "store/storage_edit.h"
+#include "tier/tier.h"
 
 #include <stdarg.h>
 
@@ -219,7 +220,7 @@ void js_shard_queue_upkeep(struct js_shard *s, struct hosted_stream *h)
 }
 
 /* Lets stores that cannot write probe the disk, so that the health check recovers without a publish. Queues
- * the stores that have a backlog. */
+ * the stores that have a backlog, and wakes the tiers that have to free the disk. */
 static void visit_stores(struct js_shard *s, int64_t now)
 {
     unsigned probes = 0;
@@ -228,6 +229,7 @@ static void visit_stores(struct js_shard *s, int64_t now)
             hosted_stream_maintain(h, now);
         if (status_of(h).backlog)
             js_shard_queue_upkeep(s, h);
+        tier_watch_disk(hosted_stream_is_open(h) ? stream_tier(h->engine) : NULL);
     }
 }
 

@@ -199,7 +199,41 @@ static void uploaded_messages_yield_to_writes(void)
     rig_close(r);
 }
 
+/* The tiered stream gets no request while the other one fills the disk. */
+static void an_idle_stream_yields_to_writes(void)
+{
+    open_with(1, "max_file: 400000, " TIER,
+              "\"metadata\":{\"midge.tier.local_age\":\"9h\",\"midge.tier.upload_interval\":\"1h\"}");
+    NEED(rig_publish(r, 0, 1, 300, 1, 1000));
+    wait_minutes(15);
+    NEED(rig_expect(r, 0, "$JS.API.STREAM.CREATE.P", "{\"name\":\"P\",\"subjects\":[\"p\"]}", "\"config\""));
+    char body[2000] = {0};
+    memset(body, 'x', sizeof body - 1);
+    for (int i = 0; i < 150; i++) {
+        NEED(rig_expect(r, 0, "p", body, "\"seq\":") && strstr(r->reply, "error") == NULL);
+        rig_run(r, 100 * RIG_MS);
+    }
+    CU_ASSERT_TRUE(has_first(0));
+    rig_close(r);
+}
+
+static void a_recall_waits_for_room_and_says_so(void)
+{
+    open_with(1, "max_file: 100000, " TIER, TIERED);
+    evict(1, 80, 1);
+    evict(81, 160, 1);
+    NEED(rig_expect(r, 0, UPDATE, STREAM "\"num_replicas\":1}", "\"config\""));
+    NEED(rig_await(r, 0, INFO, "", "would exceed max_file_store") && rig_publish(r, 0, 161, 161, 1, 1000));
+    CU_ASSERT_TRUE(rig_expect(r, 0, INFO, "", "\"state\":\"recalling\""));
+    CU_ASSERT_PTR_NULL(strstr(r->reply, "\"pending_bytes\":0,"));
+    NEED(rig_expect(r, 0, PURGE, "{\"keep\":50}", SUCCESS));
+    CU_ASSERT_TRUE(rig_await(r, 0, INFO, "", "\"state\":\"off\"") && rig_await_copy(r, 0, 50));
+    rig_close(r);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(an_idle_stream_yields_to_writes),
+    UNIT_TEST(a_recall_waits_for_room_and_says_so),
     UNIT_TEST(a_damaged_segment_holds_up_no_other_erase),
     UNIT_TEST(uploaded_messages_yield_to_writes),
     UNIT_TEST(a_replayed_erase_causes_no_second_rewrite),
