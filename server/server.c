@@ -406,6 +406,7 @@ static bool make_host(struct server *s, char *err)
     s->delivery.ops[DELIVERY_SERVICE_IMPORT] = &import_service_ops;
     s->delivery.ops[DELIVERY_STREAM_IMPORT] = &import_stream_ops;
     s->delivery.ops[DELIVERY_SERVICE] = &delivery_service_ops;
+    s->delivery.log = h->log;
     s->delivery.allows_dead_letter = allows_dead_letter;
     s->delivery.screen = js_screen;
     s->delivery.needs_screen = js_needs_screen;

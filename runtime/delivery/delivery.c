@@ -1,6 +1,8 @@
 #include "delivery/delivery.h"
 
 #include "delivery/latency_remote.h"
+#include "delivery/mqtt_copy.h"
+#include "delivery/mqtt_warnings.h"
 #include "delivery/peers.h"
 #include "delivery/reply_notes.h"
 #include "delivery/mapped_reply.h"
@@ -335,6 +337,8 @@ static uint32_t deliver_to_pairs(struct delivery *d, struct origin *from, const 
         const struct sublist_group *shared = shared_queue_is(g->queue) ? NULL : shared_partner(r, g);
         if (shared == NULL || (!serves(from, g->queue) && !serves(from, shared->queue)))
             continue;
+        if (mqtt_copy_exists(from, m))
+            mqtt_warn(d->host, d->account, MQTT_WARN_MIXED_GROUP, m->subject);
         uint32_t count = g->count + shared->count;
         struct sub **members = malloc(count * sizeof(struct sub *));
         if (members == NULL)

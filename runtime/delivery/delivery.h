@@ -213,6 +213,7 @@ struct delivery_publisher {
 /* The state that all loops share. It is set up before they start. */
 struct delivery_host {
     struct env *env;
+    struct log *log; /* required once MQTT has opened an account */
     const struct delivery_ops *ops[DELIVERY_KINDS];
     /* Called for each message while `gateways_optimistic` is set, because a gateway has not advertised all
      * its interest. */

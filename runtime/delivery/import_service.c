@@ -2,6 +2,7 @@
 #include "delivery/import_private.h"
 #include "account/permissions.h"
 #include "delivery/mqtt_copy.h"
+#include "delivery/mqtt_warnings.h"
 #include "delivery/msg_trace.h"
 
 #include "base/pull_cancel.h"
@@ -66,6 +67,8 @@ uint32_t import_cross(struct delivery *d, struct origin *from, const struct cros
     bool follows = way->import != NULL && mqtt_copy_exists(from, m) &&
                    mqtt_copy_follows_service(way->import->importer, way->share, way->before, unmapped) &&
                    mqtt_copy_follows_mapping(way->share, unmapped, m->subject);
+    if (!follows && way->import != NULL && mqtt_copy_exists(from, m))
+        mqtt_warn(d->host, way->to, MQTT_WARN_SERVICE_IMPORT, m->subject);
     from->mqtt_copy = follows ? MQTT_COPY_STORED : MQTT_COPY_NONE;
     uint32_t n = d->trace == NULL ? import_enter(d, from, way->to, m) : import_enter_traced(d, from, way, m);
     from->mqtt_copy = copy;

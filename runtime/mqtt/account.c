@@ -1,6 +1,7 @@
 /* What MQTT keeps for an account: its streams, made at the first login, its sessions and retained messages.
  */
 #include "base/container_of.h"
+#include "delivery/mqtt_warnings.h"
 #include "mqtt/reaper.h"
 #include "mqtt/relay.h"
 #include "mqtt/retained.h"
@@ -367,6 +368,7 @@ struct mqtt_account *mqtt_account_of(struct mqtt_host *h, struct account *accoun
     while (a != NULL && a->account != account)
         a = a->next;
     if (a == NULL && (a = new_account(h, account, r)) != NULL) {
+        mqtt_warnings_enable(account);
         a->next = h->accounts;
         h->accounts = a;
     }

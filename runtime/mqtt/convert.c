@@ -5,7 +5,9 @@
  *   1. Read the positions of the present form.
  *   2. Save the record with the new form at those positions. It still names the old form as a leftover.
  *   3. Create the new form. The leftover has kept the messages until now.
- *   4. Delete the leftover, and save the record without it. */
+ *   4. Delete the leftover, and save the record without it.
+ *
+ * A login that cannot create the consumers in step 3 converts the session back to its queue. */
 #include "mqtt/queue_private.h"
 
 static bool has_consumers(const struct mqtt_session *s)
@@ -29,6 +31,11 @@ enum mqtt_form mqtt_session_form(const struct mqtt_session *s)
 bool mqtt_form_is_wanted(const struct mqtt_account *a, enum mqtt_form form)
 {
     return form == MQTT_FORM_NONE || form == (mqtt_uses_queues(a) ? MQTT_FORM_QUEUE : MQTT_FORM_CONSUMERS);
+}
+
+static bool is_final(const struct mqtt_session *s, enum mqtt_form form)
+{
+    return s->keeps_queue ? form == MQTT_FORM_QUEUE : mqtt_form_is_wanted(s->account, form);
 }
 
 /* ---- step 2. These return false on allocation failure. ---- */
@@ -123,6 +130,35 @@ static bool is_ready(const struct mqtt_session *s)
     return s->pubrel == NULL || s->pubrel->state == MQTT_FEED_READY;
 }
 
+static bool lacks_consumer(const struct mqtt_session *s)
+{
+    MQTT_EACH_FILTER(s, f)
+    {
+        for (size_t part = 0; part < mqtt_filter_parts(f); part++) {
+            if (f->feeds[part] != NULL && f->feeds[part]->state == MQTT_FEED_CREATE)
+                return true;
+        }
+    }
+    return s->pubrel != NULL && s->pubrel->state == MQTT_FEED_CREATE;
+}
+
+static bool can_return_to_queue(const struct mqtt_session *s)
+{
+    return s->client != NULL && s->queue_left && !s->keeps_queue && mqtt_link_is_known(s->account) &&
+           lacks_consumer(s);
+}
+
+static void return_to_queue(struct mqtt_session *s)
+{
+    client_log(s->client, LOG_WRN,
+               "The session keeps its queue, because its consumers could not be created. Check "
+               "max_consumers: a Go server or release 0.2.0 would lose its messages");
+    s->keeps_queue = true;
+    s->queue_left = false;
+    s->abandoned |= !switch_to_queue(s);
+    mqtt_session_then(s, save);
+}
+
 /* The open PUBRELs of a Go server are only in its consumer, so such a session waits until its client has
  * completed them. */
 static void decide(struct mqtt_session *s)
@@ -130,10 +166,12 @@ static void decide(struct mqtt_session *s)
     enum mqtt_form form = mqtt_session_form(s);
     bool queue_is_gone = s->queued && s->reader->state == MQTT_FEED_FAILED;
     bool has_pubrels = form == MQTT_FORM_CONSUMERS && s->pubrel != NULL && s->pubrel->backlog;
-    if (!queue_is_gone && !is_ready(s)) {
+    if (can_return_to_queue(s)) {
+        return_to_queue(s);
+    } else if (!queue_is_gone && !is_ready(s)) {
         s->abandoned |= form == MQTT_FORM_BOTH || s->client == NULL;
         s->converted(s);
-    } else if (has_pubrels || (!queue_is_gone && mqtt_form_is_wanted(s->account, form))) {
+    } else if (has_pubrels || (!queue_is_gone && is_final(s, form))) {
         s->converted(s);
     } else {
         if (form == MQTT_FORM_BOTH && !queue_is_gone)
@@ -153,7 +191,7 @@ static void sync_unless_shared(struct mqtt_feed *f)
 static void begin(struct mqtt_session *s)
 {
     bool exists = s->lifecycle.form != MQTT_FORM_LOST;
-    if (s->abandoned || (exists && mqtt_form_is_wanted(s->account, mqtt_session_form(s)))) {
+    if (s->abandoned || (exists && is_final(s, mqtt_session_form(s)))) {
         s->converted(s);
         return;
     }

@@ -1,6 +1,7 @@
 /* Encodes PUBLISH packets, and delivers what arrives on a filter's own subscription, which has QoS 0, on the
  * publisher's loop. QoS 1 and 2 and retained messages go through queue.c. */
 #include "delivery/mqtt_copy.h"
+#include "delivery/mqtt_warnings.h"
 #include "mqtt/session_private.h"
 #include "mqtt/sparkplug.h"
 
@@ -257,6 +258,8 @@ static enum delivery_verdict send_direct(struct delivery *d, const struct origin
     struct outbox *o = &to->conn.out;
     if (!is_for(sub, from, m) || mqtt_has_expired(m->hdr, now_ms(to)))
         return DELIVERY_NO;
+    if ((sub->flags & MQTT_SUB_STORED) && !retained && mqtt_published_qos(m->hdr) > 0)
+        mqtt_warn(d->host, mqtt_of(to)->account->account, MQTT_WARN_ARRIVAL, message_shown(m));
     struct body *shared = m->data.len >= SHARE_MIN ? message_share(m) : NULL;
     struct mqtt_session *s = sub_queue(sub).len == 0 ? mqtt_of(to)->receiver : NULL;
     struct codec_out ids = {.grow = delivery_text_grow};

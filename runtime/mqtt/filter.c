@@ -2,6 +2,7 @@
  * or 2 also a part of the session's queue or a feed of its own. A filter that ends in "#" has a second one of
  * each for its parent. */
 #include "mqtt/session_private.h"
+#include "delivery/mqtt_warnings.h"
 
 #include "mqtt/sync.h"
 #include <midge/subject.h>
@@ -62,6 +63,8 @@ bool mqtt_listen(struct client *c, slice key, bool stored, uint32_t options)
                    "Subscription Violation - an MQTT user needs an allow entry that begins with $JS");
         return false;
     }
+    if (stored)
+        mqtt_warn_of_imports(c->host->delivery, client_account(c), subject);
     const struct sub *before = sid_map_find(&c->subs, key);
     if (before != NULL && (before->flags & (MQTT_SUB_STORED | MQTT_SUB_RESERVED)) == flags &&
         ((before->max ^ options) & MQTT_OPTIONS_ALL) == 0)

@@ -19,6 +19,7 @@ struct mqtt_session *mqtt_session_new(struct mqtt_account *a, struct net_loop *l
     s->account = a;
     s->loop = l;
     s->client = c;
+    s->owned_at = l->now;
     s->filters.seed = s->queue.by_id.seed = s->queue.by_source.seed = a->host->seed;
     memcpy(s->id, slice_ptr(id), id.len);
     mqtt_hash(id, s->hash);

@@ -497,9 +497,11 @@ struct mqtt_session {
     bool store_is_full; /* that is why it is abandoned */
     bool queued;        /* its filters use the reader, and no consumers */
     bool queue_left;    /* a conversion has yet to delete its queue */
+    bool keeps_queue;   /* its consumers could not be created, so this connection does without them */
     bool saving, save_again, save_required;
     struct mqtt_lifecycle lifecycle;
     uint64_t seq;        /* of the record; 0: there is none */
+    int64_t owned_at;    /* a time at which no other server had taken the session; monotonic */
     int64_t saved_at;    /* when the record was last saved; monotonic */
     uint64_t remote_seq; /* of the newest record that another server is known to have written */
     uint64_t changes, saving_changes,

@@ -7,11 +7,13 @@
  *
  * A late repeat must not follow what the client has since published over another connection. So retries end
  * when another connection wants the session, and a server that may have missed that reads the record first.
+ * After the process has stood still, that also holds for a first attempt, whose PUBLISH may be old.
  */
 #include "mqtt/session_private.h"
 
 #include "base/list.h"
 #include "client/urls.h"
+#include "mqtt/reaper.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -42,6 +44,7 @@ struct mqtt_writer {
     struct mqtt_pending_request *pause; /* before the next attempt, or the read of the record */
     struct net_timer timer;             /* looks for a silence */
     int64_t progress_at, tried_at;      /* when the first write became the first, and was last sent */
+    int64_t asked_at;                   /* when the record was last requested */
     size_t bytes;
     bool stalled; /* a write has failed, so new ones wait */
     bool awaited;
@@ -49,6 +52,7 @@ struct mqtt_writer {
 
 static void on_reply(void *ctx, const struct mqtt_reply *r);
 static void on_timer(void *ctx);
+static void retry(void *ctx, const struct mqtt_reply *unused);
 
 static int64_t now_of(const struct mqtt_writer *w)
 {
@@ -64,6 +68,13 @@ static int64_t retry_timeout_of(const struct write *x)
 {
     return x->flags & MQTT_WRITE_WILL ? WILL_RETRY_TIMEOUT
                                       : atomic_load(&x->writer->session->account->host->api_timeout);
+}
+
+/* A will needs no check, because its session may have ended and its record decides who publishes it. */
+static bool may_be_stale(const struct mqtt_session *s, unsigned flags)
+{
+    return !s->account->host->alone && s->claimed && !(flags & MQTT_WRITE_WILL) &&
+           mqtt_reaper_has_stood_still(s->account->reaper, s->owned_at, s->loop->now);
 }
 
 static bool send_write(struct write *x)
@@ -107,11 +118,14 @@ static void end_first(struct mqtt_writer *w, const struct mqtt_js_response *answ
     free(x);
 }
 
-/* Sends all writes again. Returns false if not even the first could be sent. */
+/* Sends all writes again, or reads the record first. Returns false if not even that could be started. */
 static bool resume(struct mqtt_writer *w)
 {
+    struct mqtt_session *s = w->session;
     go_back(w);
-    w->stalled = false;
+    w->stalled = may_be_stale(s, w->first->flags);
+    if (w->stalled)
+        return w->pause != NULL || mqtt_pause(s->account, s->loop, REFUSAL_PAUSE, retry, w, &w->pause);
     for (struct write *x = w->first; x != NULL && !w->stalled; x = x->next)
         w->stalled = !x->has_ended && !send_write(x);
     return w->first != NULL && w->first->call != NULL;
@@ -173,6 +187,7 @@ static void on_record(void *ctx, const struct mqtt_reply *r)
     mqtt_parse_response(r, &answer);
     enum mqtt_outcome ownership = mqtt_session_ownership(w->session, &answer);
     if (ownership == MQTT_DONE) {
+        w->session->owned_at = w->asked_at;
         repeat_first(w);
     } else if (ownership == MQTT_PASSING) {
         answer.outcome = MQTT_PASSING;
@@ -196,6 +211,7 @@ static void retry(void *ctx, const struct mqtt_reply *unused)
     (void)unused;
     q.timeout = SILENCE;
     q.handle = &w->pause;
+    w->asked_at = now_of(w);
     if (s->account->host->alone || !s->claimed) /* The relay has no record. */
         repeat_first(w);
     else if (!mqtt_send_request(s->account, s->loop, &q, on_record, w))
@@ -288,9 +304,11 @@ bool mqtt_write(struct mqtt_session *s, struct mqtt_message *m, unsigned flags, 
 {
     struct write *x = m == NULL ? NULL : malloc(sizeof *x);
     struct mqtt_writer *w = x == NULL ? NULL : s->writer != NULL ? s->writer : new_writer(s);
-    if (w != NULL)
+    if (w != NULL) {
         *x = (struct write){
             .writer = w, .message = m, .fn = fn, .ctx = ctx, .number = s->numbered + 1, .flags = flags};
+        w->stalled |= may_be_stale(s, flags);
+    }
     if (w == NULL || (!w->stalled && !send_write(x))) {
         if (w != NULL && w != s->writer)
             advance(w);
@@ -302,6 +320,8 @@ bool mqtt_write(struct mqtt_session *s, struct mqtt_message *m, unsigned flags, 
     s->numbered += (flags & MQTT_WRITE_ORDERED) != 0;
     w->bytes += size_of(x);
     QUEUE_APPEND(w, x, next);
+    if (w->first == x && may_be_stale(s, flags) && x->call == NULL)
+        (void)resume(w); /* After a failure the timer finds the silence. */
     return true;
 }
 

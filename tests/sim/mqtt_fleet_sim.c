@@ -80,6 +80,7 @@ struct fleet {
     uint8_t qos;
     unsigned size; /* of the meter's payloads */
     int64_t pace;  /* at which the historian handles messages; 0: at once */
+    bool freezes;  /* the victim stands still before its fault */
     bool is_metering;
     bool meter_is_far;                                   /* it is in another domain, and retains nothing */
     unsigned wanted, sent, released, confirmed, arrived; /* the meter's numbers, which are its packet ids */
@@ -357,6 +358,26 @@ static void expect_retained(struct fleet *f, unsigned server, slice filter, cons
 
 #define STATES SLICE_LIT("\0\3s/#\0")
 
+/* A visitor sends a value to a frozen server, gives up, and sends newer ones to another server. */
+static void retain_beside_a_frozen_server(struct fleet *f, unsigned refuge)
+{
+    struct device *d = arrive(f, VISITOR, f->victim, SLICE_EMPTY);
+    struct sim_client *abandoned = d->conn;
+    sim_server_stall(f->servers[f->victim], SIM_STALL_PROCESS);
+    put_publish(d, (struct codec_mqtt_publish){.qos = 1,
+                                               .retain = true,
+                                               .packet_id = 1,
+                                               .topic = SLICE_LIT("s/door"),
+                                               .payload = SLICE_LIT("stale,")});
+    d->conn = NULL;
+    pass(f, 5 * SECOND / 2); /* The server can miss a shorter pause. */
+    retain(f, refuge, "open,", "on");
+    sim_server_stall(f->servers[f->victim], SIM_STALL_NONE);
+    pass(f, 15 * SECOND);
+    sim_client_close(abandoned);
+    expect_retained(f, refuge, STATES, "open,on");
+}
+
 static void work_off_a_burst(struct fleet *f)
 {
     f->size = sched_chance(f->sched, 0.5) ? LARGE : f->size;
@@ -434,7 +455,11 @@ static void play(struct fleet *f)
     char last[8];
     for (unsigned i = 0; i < f->count; i++)
         expect_retained(f, i, sched_chance(f->sched, 0.5) ? STATES : SLICE_EMPTY, "");
-    retain(f, (unsigned)sched_below(f->sched, f->count), "open,", "on");
+    unsigned first = (unsigned)sched_below(f->sched, f->count);
+    if (f->freezes && share_domain(f, first, f->victim) && !needs_victim(f, first))
+        retain_beside_a_frozen_server(f, first);
+    else
+        retain(f, first, "open,", "on");
     arrive(f, HISTORIAN, f->fault == REFUSALS ? f->victim : neighbour(f), SLICE_LIT("\0\3r/+\2"));
     arrive(f, MONITOR, neighbour(f), SLICE_LIT("\0\4will\2"));
     /* The last server may be an edge server, whose link ends at the first. */
@@ -499,6 +524,7 @@ const char *mqtt_fleet_sim(uint64_t seed, FILE *log)
     *f = (struct fleet){.topology = topologies,
                         .victim = (unsigned)(seed % (MQTT_FLEET_CELLS / FAULTS)),
                         .fault = (enum fault)(seed % FAULTS),
+                        .freezes = seed / MQTT_FLEET_CELLS % 2 == 1,
                         .log = log,
                         .size = 5};
     for (; f->victim >= (f->count = (unsigned)strlen(f->topology->domains)); f->topology++)

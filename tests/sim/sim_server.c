@@ -210,6 +210,7 @@ void sim_server_skew(struct sim_server *s, int64_t ns)
 void sim_server_stall(struct sim_server *s, enum sim_stall how)
 {
     sim_hold_jobs(s->host, how != SIM_STALL_NONE);
+    sim_env_freeze(s->env, how == SIM_STALL_PROCESS);
     s->stalled = how != SIM_STALL_NONE;
     for (struct sim_loop *at = s->deployment->world->loops; at != NULL; at = at->next) {
         struct net_loop *l = at->ctx;

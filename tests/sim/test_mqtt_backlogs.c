@@ -531,7 +531,173 @@ static void a_live_message_follows_the_retained_ones(void)
     end();
 }
 
+/* ---- readers that are steady, but too slow ---- */
+
+#define JOIN_T SLICE_LIT("\x82\x0f\0\1\0\x0a$share/g/t\1")
+
+enum { PAYLOAD = 1000, PACKET = PAYLOAD + 8 };
+
+/* Acknowledges up to `most` of the messages on "t" that have arrived, and returns their number. */
+static unsigned acknowledge_some(struct sim_client *c, unsigned most)
+{
+    unsigned n = 0;
+    for (slice in; n < most && (in = sim_client_received(c)).len >= PACKET; n++) {
+        sim_client_put(c, slice_make((const uint8_t[]){0x40, 2, in.ptr[6], in.ptr[7]}, 4));
+        sim_client_consume(c, PACKET);
+        for (int i = 0; i < 5 && sim_client_received(c).len < PACKET; i++)
+            sim_server_run(servers[0], SECOND / 100);
+    }
+    return n;
+}
+
+/* In each half second, so many messages are published and read. Returns the number that the reader got. */
+static unsigned trickle(struct sim_client *publisher, unsigned published, struct sim_client *reader,
+                        unsigned read, unsigned seconds)
+{
+    static const uint8_t packet[PACKET] = {0x32, 0xed, 7, 0, 1, 't', 0, 1};
+    unsigned got = 0;
+    for (unsigned i = 0; i < 2 * seconds && !sim_client_is_closed(publisher); i++) {
+        for (unsigned n = 0; n < published; n++)
+            sim_client_put(publisher, slice_make(packet, sizeof packet));
+        got += acknowledge_some(reader, read);
+        sim_server_run(servers[0], SECOND / 2);
+    }
+    return got;
+}
+
+/* The holders are a queue, a group, and a session with consumers. */
+static struct sim_client *start_holder(unsigned kind, const char *keys, const char *store)
+{
+    char mqtt[128];
+    snprintf(mqtt, sizeof mqtt, "max_ack_pending: 2, %s%s", kind == 2 ? "session_form: consumers, " : "",
+             keys);
+    add_server(mqtt, "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: %s }", store);
+    struct sim_client *c = log_in(0, 's', false);
+    NEED(exchange(c, kind == 1 ? JOIN_T : SUBSCRIBE_T, SUBACK));
+    return c;
+}
+
+static void a_slow_reader_gives_way_in_a_store_that_is_nearly_full(void)
+{
+    for (unsigned kind = 0; kind < 3; kind++) {
+        struct sim_client *c = start_holder(kind, "", "1M"), *publisher = log_in(0, 'p', false);
+        trickle(publisher, 10, c, 1, 90);
+        CU_ASSERT_FALSE(sim_client_is_closed(publisher) || sim_client_is_closed(c));
+        CU_ASSERT_TRUE(has_logged(kind == 0 ? "session \"s\" has dropped" : "\"t\" has dropped"));
+        end();
+    }
+}
+
+static void a_reader_that_is_only_briefly_behind_loses_nothing_in_a_full_store(void)
+{
+    for (unsigned kind = 0; kind < 3; kind++) {
+        struct sim_client *c = start_holder(kind, "", "1M"), *publisher = log_in(0, 'p', false);
+        unsigned got = trickle(publisher, 1, c, 1, 40);
+        got += trickle(publisher, 45, c, 1, 10);
+        CU_ASSERT_EQUAL(got + trickle(publisher, 0, c, 100, 15), 80 + 900);
+        end();
+    }
+}
+
+static void a_slow_reader_keeps_to_the_limit(void)
+{
+    for (unsigned kind = 0; kind < 3; kind++) {
+        struct sim_client *c = start_holder(kind, "max_queued_messages: 100", "1G"),
+                          *publisher = log_in(0, 'p', false);
+        trickle(publisher, 10, c, 1, 30);
+        unsigned left = trickle(publisher, 0, c, 100, 10);
+        CU_ASSERT_TRUE(left >= 99 && left <= (kind == 0 ? 166u : 104u)); /* A queue sends 64 ahead. */
+        end();
+    }
+}
+
+/* The consumer's acks remove messages that the group's queue has only counted. */
+static void a_group_with_a_steady_backlog_below_the_limit_drops_nothing(void)
+{
+    add_server("max_ack_pending: 100, max_queued_messages: 1000", JETSTREAM);
+    struct sim_client *c = log_in(0, 's', false), *publisher = log_in(0, 'p', false);
+    NEED(exchange(c, JOIN_T, SUBACK));
+    unsigned got = trickle(publisher, 400, c, 1, 1);
+    got += trickle(publisher, 200, c, 200, 15);
+    CU_ASSERT_FALSE(has_logged("has dropped"));
+    got += trickle(publisher, 400, c, 200, 5);
+    CU_ASSERT_TRUE(has_logged("has dropped") && got > 6000);
+    unsigned left = trickle(publisher, 0, c, 1000, 5);
+    CU_ASSERT_TRUE(left >= 800 && left <= 1500);
+    end();
+}
+
+/* The session has 65 messages for a window of one, and the limit is reached only with the expired one. */
+static void an_expired_message_displaces_none_of_a_connected_client(void)
+{
+    for (unsigned before = 65; before <= 66; before++) {
+        add_server("max_ack_pending: 1, max_queued_messages: 5", JETSTREAM);
+        struct sim_client *c = log_in(0, 's', false), *publisher = log_in(0, 'p', false), *v5 = log_in_v5(0);
+        NEED(exchange(c, SUBSCRIBE_T, SUBACK));
+        for (unsigned i = 0; i < 70; i++) {
+            if (i == before) {
+                publish(v5, TO("t", 1, .properties = SLICE_LIT("\2\0\0\0\1")), 'x', 1);
+                sim_server_run(servers[0], 3 * SECOND);
+            }
+            publish(publisher, TO("t", 1), 'm', 1);
+        }
+        sim_server_run(servers[0], SECOND);
+        CU_ASSERT_TRUE(api_says(MESSAGES, "", "\"messages\":71,"));
+        end();
+    }
+}
+
+static void a_message_that_expires_in_a_session_displaces_no_other_after_it_has_left(void)
+{
+    add_server("max_ack_pending: 1, max_queued_messages: 2", JETSTREAM);
+    struct sim_client *c = log_in(0, 's', false), *publisher = log_in(0, 'p', false);
+    NEED(exchange(c, SUBSCRIBE_T, SUBACK));
+    publish(publisher, TO("t", 1), '1', 1);
+    publish(log_in_v5(0), TO("t", 1, .properties = SLICE_LIT("\2\0\0\0\1")), 'x', 1);
+    sim_server_run(servers[0], 3 * SECOND);
+    sim_client_close(c);
+    sim_server_run(servers[0], SECOND);
+    publish(publisher, TO("t", 1), '2', 1);
+    CU_ASSERT_TRUE(receives(log_in(0, 's', true), "12"));
+    end();
+}
+
+static void a_session_keeps_its_queue_if_it_cannot_have_its_consumers(void)
+{
+    add_server("#session_form: consumers\n",
+               JETSTREAM "no_auth_user: a\naccounts { A { users: [{user: a, password: p}]\n"
+                         "jetstream { max_consumers: 2 } } }");
+    struct sim_client *c = log_in(0, 's', false);
+    NEED(exchange(c, SUBSCRIBE_T, SUBACK) && exchange(c, SLICE_LIT("\x82\6\0\1\0\1u\1"), SUBACK));
+    NEED(exchange(c, SLICE_LIT("\x82\6\0\1\0\1v\1"), SUBACK));
+    sim_client_close(c);
+    sim_server_run(servers[0], SECOND);
+    c = log_in(0, 'p', false);
+    publish(c, TO("t", 1), '1', 1);
+    publish(c, TO("u", 1), '2', 1);
+    *strchr(config, '#') = ' ';
+    crash();
+    c = log_in(0, 's', true);
+    publish(log_in(0, 'p', true), TO("u", 1), '3', 1);
+    CU_ASSERT_TRUE(receives(c, "123") && has_logged("keeps its queue"));
+    sim_client_close(c);
+    sim_server_run(servers[0], SECOND);
+    publish(log_in(0, 'p', true), TO("t", 1), '4', 1);
+    strstr(config, "max_consumers: 2")[15] = '9';
+    crash();
+    CU_ASSERT_TRUE(receives(log_in(0, 's', true), "4"));
+    CU_ASSERT_TRUE(api_says(MESSAGES, "", "\"consumer_count\":3"));
+    end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_slow_reader_gives_way_in_a_store_that_is_nearly_full),
+    UNIT_TEST(a_reader_that_is_only_briefly_behind_loses_nothing_in_a_full_store),
+    UNIT_TEST(a_slow_reader_keeps_to_the_limit),
+    UNIT_TEST(a_group_with_a_steady_backlog_below_the_limit_drops_nothing),
+    UNIT_TEST(an_expired_message_displaces_none_of_a_connected_client),
+    UNIT_TEST(a_message_that_expires_in_a_session_displaces_no_other_after_it_has_left),
+    UNIT_TEST(a_session_keeps_its_queue_if_it_cannot_have_its_consumers),
     UNIT_TEST(a_live_message_follows_the_retained_ones),
     UNIT_TEST(the_backlog_of_a_blocked_socket_stays_in_the_store),
     UNIT_TEST(a_subscriber_of_qos0_may_stall_within_its_keep_alive),

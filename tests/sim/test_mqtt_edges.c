@@ -257,7 +257,65 @@ static void an_edge_server_keeps_the_values_of_sleeping_sessions_current(void)
     end();
 }
 
+/* ---- losses that the server avoids or reports ---- */
+
+/* The order in which the server reads its route and its client differs between the rounds. */
+static void a_frozen_server_stores_nothing_for_a_client_that_has_moved_on(void)
+{
+    grow_to(3);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    move_leader("$MQTT_msgs", 0);
+    move_leader("$MQTT_rmsgs", 0);
+    move_leader("$MQTT_sess", 0);
+    struct sim_client *watcher = log_in(0, 's', true);
+    for (char id = 'a'; id < 'm'; id++) {
+        bool moves = id != 'a';
+        struct sim_client *old = log_in(2, id, false);
+        sim_server_stall(servers[2], SIM_STALL_PROCESS);
+        sim_client_put(old, SLICE_LIT("\x33\6\0\1t\0\1o"));
+        sim_server_run(servers[0], 5 * SECOND / 2); /* The server can miss a shorter pause. */
+        if (moves)
+            publish(log_in(1, id, true), TO("t", 1, .retain = true), 'n', 1);
+        sim_server_stall(servers[2], SIM_STALL_NONE);
+        sim_server_run(servers[0], 5 * SECOND);
+        CU_ASSERT_TRUE(moves ? sim_client_is_closed(old) : exchange(old, SLICE_EMPTY, PUBACK));
+        CU_ASSERT_TRUE(receives(watcher, moves ? "n" : "o"));
+        struct sim_client *c = log_in_v5((unsigned)id % 3);
+        sim_client_put(c, SLICE_LIT("\x82\7\0\1\0\0\1t\0"));
+        CU_ASSERT_TRUE(receives(c, moves ? "n" : "o"));
+        sim_client_close(c);
+    }
+    end();
+}
+
+static void the_loss_of_a_link_to_the_sessions_of_another_domain_is_logged(void)
+{
+    struct sim_client *publishers[2];
+    open_hub_and_edge(publishers);
+    subscribe_and_leave(1, 's', SUBSCRIBE_T);
+    CU_ASSERT_FALSE(has_logged("MQTT sessions beyond"));
+    silence_link(true);
+    publish(publishers[0], TO("t", 1), '1', 1);
+    replace_link();
+    CU_ASSERT_TRUE(receives(log_in(1, 's', true), "") && has_logged("MQTT sessions beyond"));
+    end();
+}
+
+static void a_link_to_a_server_without_sessions_closes_without_that_warning(void)
+{
+    add_server("", JETSTREAM HUB);
+    add_server("js_domain: hub", LINK);
+    sim_server_run(servers[0], 3 * SECOND);
+    subscribe_and_leave(1, 's', SUBSCRIBE_T);
+    replace_link();
+    CU_ASSERT_TRUE(has_logged("Leafnode connection closed") && !has_logged("MQTT sessions beyond"));
+    end();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_frozen_server_stores_nothing_for_a_client_that_has_moved_on),
+    UNIT_TEST(the_loss_of_a_link_to_the_sessions_of_another_domain_is_logged),
+    UNIT_TEST(a_link_to_a_server_without_sessions_closes_without_that_warning),
     UNIT_TEST(an_edge_server_gets_only_what_it_has_asked_for),
     UNIT_TEST(a_hub_can_keep_its_sessions_on_an_edge_server),
     UNIT_TEST(pulled_retained_messages_keep_to_the_permissions_of_the_link),

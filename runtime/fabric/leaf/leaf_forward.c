@@ -2,6 +2,7 @@
 #include "fabric/link/frame.h"
 #include "account/mapping.h"
 #include "delivery/mqtt_copy.h"
+#include "delivery/mqtt_warnings.h"
 #include "delivery/mqtt_edge.h"
 #include "delivery/targets.h"
 #include "delivery/withheld.h"
@@ -337,8 +338,11 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
         slice before = m.message.subject;
         delivery_map(d, f->principal.account, &m.message);
         if (mqtt_copy_exists(&from, &m.message) &&
-            !mqtt_copy_follows_mapping(m.message.share, before, m.message.subject))
+            !mqtt_copy_follows_mapping(m.message.share, before, m.message.subject)) {
             from.mqtt_copy = MQTT_COPY_NONE;
+            if (m.message.subject.len > 0)
+                mqtt_warn(d->host, f->principal.account, MQTT_WARN_MAPPING, m.message.subject);
+        }
         from.choice = leaf_choice_of(f, &from, before);
         from.mapped = !(l->peer.spoke && leaf_names_real_group(&from)) && !from.requeued &&
                       !slice_eq(before, m.message.subject);

@@ -99,3 +99,22 @@ bool leaf_mqtt_take(struct leaf *f, struct delivery *d, struct origin *from, str
     }
     return true;
 }
+
+/* A server that hosts no stream keeps its sessions beyond the link, and its publishers wait for that store.
+ */
+void leaf_mqtt_warn_of_loss(struct leaf *f)
+{
+    size_t at = 0;
+    if (f->at == NULL || f->link.conn.loop->stopping || f->principal.account->streams == 0 ||
+        (leaf_rules_same_domain(leaf_rules_of(f)) && leaf_nodes_of(f)->options.info.domain.len > 0))
+        return;
+    for (const struct sub *sub; (sub = sid_map_next(&f->subs, &at)) != NULL;) {
+        if (slice_starts(sub_subject(sub), SLICE_LIT("$MQTT.msgs."))) {
+            link_log(&f->link, LOG_WRN,
+                     "MQTT sessions beyond this link miss the QoS 1 and 2 messages of this side until it is "
+                     "back, and those in flight. To lose none, forward them through a stream: see "
+                     "docs/mqtt-websocket.md");
+            return;
+        }
+    }
+}

@@ -327,6 +327,9 @@ bool leaf_mqtt_stops(const struct leaf *f, const struct origin *from, const stru
 const struct message *leaf_mqtt_unwrap(const struct message *m, struct message *room);
 /* Gives a message below MQTT_SYNC to this server's MQTT alone. Returns false for any other message. */
 bool leaf_mqtt_take(struct leaf *f, struct delivery *d, struct origin *from, struct message *m);
+/* Warns if sessions beyond the closing connection will miss stored messages. Call it before its interest is
+ * dropped. */
+void leaf_mqtt_warn_of_loss(struct leaf *f);
 /* Advertises plain interest of this server to the peer. */
 void leaf_advertise(struct leaf *f, slice subject);
 /* [any, online] Lets the peer reply to a message that is about to be sent to it. */

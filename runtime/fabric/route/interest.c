@@ -1,6 +1,7 @@
 /* This server's interest, as it is advertised on routes: docs/spec/fabric.md 3.10. */
 #include "fabric/leaf/leaf_hooks.h"
 #include "fabric/link/interest_line.h"
+#include "interest/shared_queue.h"
 
 static void write_line(struct route *r, struct touched *t, const struct account *a,
                        const struct adverts_key *k, uint64_t number)
@@ -30,6 +31,19 @@ static void fail_outbox(struct outbox *o, struct touched *t)
     outbox_unlock(o);
 }
 
+/* The route's lock is held. */
+static void warn_of_shared_subscription(struct route *r, slice queue)
+{
+    if (r->has_warned_of_sharing || r->link.peer.requeues || !shared_queue_is(queue))
+        return;
+    r->has_warned_of_sharing = true;
+    log_wrn(
+        r->link.params->log,
+        "Server \"%s\" does not know MQTT's shared subscriptions. A message that it routes can reach both an "
+        "MQTT member and a NATS member of a group: see docs/older-servers.md",
+        r->name);
+}
+
 /* Tell what differs from what the peer was told, or `again` all that is wanted: what is not to be imported
  * counts as not wanted. The lock of the account's sublist is held. */
 static void tell(struct route *r, struct touched *t, const struct account *a, const struct adverts_key *key,
@@ -43,6 +57,8 @@ static void tell(struct route *r, struct touched *t, const struct account *a, co
         fail_outbox(&r->link.conn.out, t);
     else if (r->advertising && (before != now || (again && now > 0)))
         write_line(r, t, a, key, now);
+    if (r->advertising && now > 0)
+        warn_of_shared_subscription(r, key->queue);
     pthread_mutex_unlock(&r->lock);
 }
 

@@ -43,8 +43,9 @@ struct route {
     struct net_timer retry_timer;
     _Atomic uint64_t interests; /* subscriptions in loaded accounts */
     pthread_mutex_t lock;
-    struct adverts adverts; /* under the lock */
-    bool advertising;       /* under the lock: interest is being advertised */
+    struct adverts adverts;     /* under the lock */
+    bool advertising;           /* under the lock: interest is being advertised */
+    bool has_warned_of_sharing; /* under the lock */
     struct net_timer replay_timer;
     struct sublist_scan replay;     /* position of the walk that advertises existing interest */
     struct account_link *replay_at; /* the account that the walk is in */

@@ -75,9 +75,11 @@ static void append(const struct queues *t, struct queue *q, struct queue_item it
         q->reader.progress_at = q->reader.heard_at = t->now;
         q->last_expiry = q->early_expiry = 0;
     }
+    if (queue_messages(q) == q->reader.sent && q->count_from == 0)
+        q->behind_at = t->now;
     if (expiry >= q->last_expiry)
         q->last_expiry = expiry;
-    else if (item.seq > q->newest_sent && (q->early_expiry == 0 || expiry < q->early_expiry))
+    else if (q->early_expiry == 0 || expiry < q->early_expiry)
         q->early_expiry = expiry;
     q->newest = item.seq;
     if (q->rest == 0 && q->listed < most && list(q, item))
@@ -135,6 +137,8 @@ void queue_pop(struct queues *t, struct queue *q)
         q->reader.sent_bytes -= item.size;
     }
     q->floor = item.seq;
+    if (q->group != NULL && item.seq <= q->group->delivered) /* The consumer's ack releases it. */
+        return;
     release(t, &item);
     if (item.shared) {
         q->dirty = true;
@@ -306,13 +310,26 @@ void queue_recount(struct queues *t, struct queue *q)
     queue_wake(t, q);
 }
 
-void queue_drop_expired(struct queues *t, struct queue *q)
+void queue_recount_unsent(struct queues *t, struct queue *q)
 {
-    assert(q->listed > 0 && q->reader.sent == 0);
-    q->count_from = queue_item_at(q, 0)->seq;
-    free_ring(q);
-    q->rest = q->rest_bytes = q->early_expiry = 0;
+    assert(queue_messages(q) > q->reader.sent);
+    q->count_from = q->listed > q->reader.sent ? queue_item_at(q, q->reader.sent)->seq : q->rest_from;
+    q->listed = q->reader.sent;
+    q->listed_bytes = q->reader.sent_bytes;
+    if (q->listed == 0)
+        free_ring(q);
+    q->rest = q->rest_bytes = q->early_expiry = q->last_expiry = 0;
+    q->is_pruning = true;
     queue_wake(t, q);
+}
+
+void queue_note_sent_expiries(struct queue *q)
+{
+    for (uint32_t i = 0; i < q->reader.sent; i++) {
+        uint32_t expiry = queue_item_at(q, i)->expires;
+        if (expiry != 0 && (q->early_expiry == 0 || expiry < q->early_expiry))
+            q->early_expiry = expiry;
+    }
 }
 
 /* An expired message leaves the stream at once, since no position can skip it. */
@@ -339,6 +356,7 @@ enum store_rc queue_count(struct queues *t, struct queue *q)
         }
         q->count_from = b.next > t->term.indexed ? 0 : b.next;
     }
+    q->is_pruning &= q->count_from != 0;
     return rc;
 }
 

@@ -19,7 +19,7 @@ enum { DISK_COPIES = 3 }; /* of a new message: in the Raft log, the journal and 
 
 /* Parts of the storage limit. */
 enum {
-    NEARLY_FULL = 10, /* With less than this free, offline queues give way. */
+    NEARLY_FULL = 10, /* With less than this free, offline and slow queues give way. */
     RESERVE = 50,     /* With less than this free, publishers are refused. */
     NEGLIGIBLE = 100, /* Neither happens for less than this, since something else has filled the store. */
 };
@@ -56,21 +56,41 @@ bool queue_log_drops(struct queues *t, struct queue *q)
 
 static bool is_offline(const struct queues *t, const struct queue *q)
 {
-    int64_t waited = t->now - q->reader.progress_at;
-    return q->group != NULL ? waited >= GROUP_GRACE : q->reader.link == NULL || waited >= QUEUES_STUCK_AFTER;
+    if (q->group != NULL)
+        return t->now - q->behind_at >= GROUP_GRACE &&
+               t->now - q->group->moved_at >= (queues_are_limited(t) ? GROUP_GRACE : QUEUES_STUCK_AFTER);
+    return q->reader.link == NULL || t->now - q->reader.progress_at >= QUEUES_STUCK_AFTER;
 }
 
-/* Returns why the queue must drop a message, or NULL. */
-static const char *exceeded(const struct queues *t, const struct queue *q)
+/* Returns whether the queue drops messages in a store that is nearly full. A reader that is only briefly
+ * behind does not, so a burst is refused to its publisher instead of being lost. */
+static bool gives_way(const struct queues *t, const struct queue *q)
+{
+    return is_offline(t, q) ||
+           (queue_messages(q) > q->reader.sent && t->now - q->behind_at >= QUEUES_STUCK_AFTER);
+}
+
+/* Returns the number of counted messages that may not count against the limits: those that fit the window
+ * and wait only for the credit in bytes, or those that a group may have delivered. */
+static uint64_t exempt(const struct queues *t, const struct queue *q)
+{
+    const struct queue_reader *r = &q->reader;
+    if (q->group != NULL)
+        return q->group->overcounted;
+    return r->credit.messages > r->used.messages && !is_offline(t, q) ? r->credit.messages - r->used.messages
+                                                                      : 0;
+}
+
+/* Returns why the queue must drop a message, or NULL. The `spared` messages are taken to have the average
+ * size. */
+static const char *exceeded(const struct queues *t, const struct queue *q, uint64_t spared)
 {
     const struct queue_limits *l = &t->term.limits;
     const struct queue_reader *r = &q->reader;
     uint64_t waiting = queue_messages(q) - r->sent, bytes = queue_bytes(q) - r->sent_bytes;
-    /* Messages that fit the window, and wait only for the credit in bytes, count as sent. They are taken to
-     * have the average size. */
-    if (waiting > 0 && r->credit.messages > r->used.messages && !is_offline(t, q)) {
-        uint64_t window = r->credit.messages - r->used.messages, average = bytes / waiting;
-        waiting -= window < waiting ? window : waiting;
+    if (waiting > 0 && spared > 0) {
+        uint64_t average = bytes / waiting;
+        waiting -= spared < waiting ? spared : waiting;
         bytes = waiting * average;
     }
     if (l->messages > 0 && waiting > l->messages)
@@ -90,7 +110,7 @@ static bool has_passed(const struct queues *t, uint32_t expiry)
 
 bool queue_item_has_expired(const struct queues *t, const struct queue *q, const struct queue_item *item)
 {
-    return item->seq > q->newest_sent && has_passed(t, item->expires);
+    return (item->seq > q->newest_sent || q->is_pruning) && has_passed(t, item->expires);
 }
 
 static bool withholds_too_much(const struct queues *t, const struct queue *q)
@@ -101,15 +121,46 @@ static bool withholds_too_much(const struct queues *t, const struct queue *q)
             (l->bytes > 0 && q->withheld.bytes > l->bytes));
 }
 
+/* Returns whether a message has expired that is neither sent nor the first. */
+static bool hides_expired(const struct queues *t, const struct queue *q)
+{
+    uint32_t sent = q->reader.sent;
+    return queue_messages(q) > sent &&
+           (has_passed(t, q->early_expiry) ||
+            (sent < q->listed && queue_item_has_expired(t, q, queue_item_at(q, sent))));
+}
+
+/* Moves a group's queue past the messages that its consumer has delivered. A count that has become too vague
+ * is repeated if it matters, which costs at most four reads for each delivery. */
+static enum store_rc pass_delivered(struct queues *t, struct queue *q)
+{
+    struct queue_group *g = q->group;
+    enum store_rc rc;
+    while ((rc = queue_refill(t, q)) == STORE_OK && q->listed > 0 && queue_item_at(q, 0)->seq <= g->delivered)
+        queue_pop(t, q);
+    if (q->rest == 0)
+        g->overcounted = 0;
+    if (queue_messages(q) == 0 && g->moved_at > g->level_at)
+        queue_note_level(t, g);
+    if (rc != STORE_OK || g->overcounted <= queue_messages(q) / 4 || exceeded(t, q, 0) == NULL)
+        return rc;
+    g->overcounted = q->excess = 0;
+    queue_recount_unsent(t, q);
+    return STORE_MORE;
+}
+
 enum store_rc queue_trim(struct queues *t, struct queue *q)
 {
-    if (q->group != NULL && !is_offline(t, q))
+    if (q->group != NULL && q->filter_count == 0)
         return STORE_OK;
-    enum store_rc rc = queue_drop_withheld(t, q, withholds_too_much);
+    enum store_rc rc =
+        q->group != NULL ? pass_delivered(t, q) : queue_drop_withheld(t, q, withholds_too_much);
     if (rc != STORE_OK)
         return rc;
-    if (!is_offline(t, q))
+    if (!gives_way(t, q))
         q->excess = 0;
+    if (q->group != NULL && t->now - q->behind_at < GROUP_GRACE)
+        return STORE_OK;
     for (; t->budget > 0; t->budget--) {
         rc = q->listed == 0 ? queue_refill(t, q) : STORE_OK;
         if (queue_messages(q) == 0)
@@ -118,11 +169,11 @@ enum store_rc queue_trim(struct queues *t, struct queue *q)
             return rc;
         const struct queue_item *item = queue_item_at(q, 0);
         bool expired = queue_item_has_expired(t, q, item);
-        const char *reason = expired ? NULL : exceeded(t, q);
+        const char *reason = expired ? NULL : exceeded(t, q, exempt(t, q));
         if (!expired && reason == NULL)
             return STORE_OK;
-        if (!expired && q->excess == 0 && q->reader.sent == 0 && has_passed(t, q->early_expiry)) {
-            queue_drop_expired(t, q);
+        if (!expired && q->excess == 0 && hides_expired(t, q)) {
+            queue_recount_unsent(t, q);
             return STORE_MORE;
         }
         if (reason != NULL && q->reader.sent > 0) {
@@ -165,7 +216,7 @@ bool queues_admit(const struct queues *t)
 /* Returns the bytes by which the queue exceeds `level`, if it is one that gives way. */
 static uint64_t above(const struct queues *t, const struct queue *q, uint64_t level)
 {
-    uint64_t bytes = q->withheld.bytes + (is_offline(t, q) ? queue_bytes(q) : 0);
+    uint64_t bytes = q->withheld.bytes + (gives_way(t, q) ? queue_bytes(q) : 0);
     return bytes > level ? bytes - level : 0;
 }
 

@@ -1,9 +1,10 @@
 /* Bounds for the messages that a consumer holds: that of a shared subscription's group, or that of a filter
  * of a session without a queue, which counts as a group of one.
  *
- * Each such consumer has a queue in memory, without an entry or a reader. While the consumer delivers, that
- * queue has no filter and costs nothing. When the consumer stands still, the queue counts the undelivered
- * messages and drops them like any offline queue. Retention then no longer keeps them for the consumer. */
+ * Each such consumer has a queue in memory, without an entry or a reader. While the consumer keeps up, that
+ * queue has no filter and costs nothing. When the consumer stands still or falls behind, the queue counts the
+ * undelivered messages and drops them like any other queue. Retention then no longer keeps them for the
+ * consumer. */
 #include "jetstream/mqtt_queues/queues_private.h"
 
 #include "store/format/hash.h"
@@ -29,6 +30,12 @@ static slice consumer_of(const struct queue *q)
     return slice_make(q->group->consumer, q->group->consumer_len);
 }
 
+void queue_note_level(const struct queues *t, struct queue_group *g)
+{
+    g->level_at = t->now;
+    g->level_end = stream_visible(t->stream);
+}
+
 /* The next tick tries again after an allocation failure. */
 static void add_group(struct queues *t, slice name, const struct holder_consumer *c)
 {
@@ -39,8 +46,11 @@ static void add_group(struct queues *t, slice name, const struct holder_consumer
     q->group = malloc(sizeof *q->group + c->name.len);
     if (q->group == NULL)
         return;
-    *q->group =
-        (struct queue_group){.delivered = c->delivered, .moved_at = t->now, .consumer_len = c->name.len};
+    *q->group = (struct queue_group){.delivered = c->delivered,
+                                     .deliveries = c->deliveries,
+                                     .moved_at = t->now,
+                                     .consumer_len = c->name.len};
+    queue_note_level(t, q->group);
     memcpy(q->group->consumer, c->name.ptr, c->name.len);
     q->deleted = false;
     t->term.groups++;
@@ -63,6 +73,7 @@ static void set_counting(struct queues *t, struct queue *q, const struct holder_
     struct byte_buf b = {0};
     slice subject = slice_from(c->filter, sizeof QUEUES_TOPICS - 1);
     uint64_t position = c->delivered > q->group->dropped_through ? c->delivered : q->group->dropped_through;
+    q->behind_at = t->now;
     queue_filter_write(
         &b, &(struct queue_filter_spec){.subject = subject, .has_position = true, .position = position});
     if (b.failed)
@@ -75,7 +86,24 @@ static void set_counting(struct queues *t, struct queue *q, const struct holder_
     buf_free(&b);
 }
 
-/* A count reads the whole backlog. Without limits that can be long, so a slow group is left alone longer. */
+/* Acks can remove the messages that are counted but not listed, and the queue then never finds them. */
+static void note_deliveries(const struct queues *t, struct queue *q, const struct holder_consumer *c)
+{
+    struct queue_group *g = q->group;
+    if (q->rest > 0 && c->delivered >= q->rest_from) {
+        uint64_t passed = c->delivered - q->rest_from + 1, sent = c->deliveries - g->deliveries;
+        g->overcounted += passed < sent ? passed : sent;
+    }
+    if (c->delivered != g->delivered) {
+        g->moved_at = t->now;
+        if (q->filter_count == 0 && c->delivered >= g->level_end)
+            queue_note_level(t, g);
+    }
+    g->delivered = c->delivered;
+    g->deliveries = c->deliveries;
+}
+
+/* A consumer that stands still may just have no messages, so without limits it is left alone longer. */
 void queue_follow_group(struct queues *t, struct queue *q)
 {
     struct queue_group *g = q->group;
@@ -86,11 +114,10 @@ void queue_follow_group(struct queues *t, struct queue *q)
         queue_clear(t, q);
         return;
     }
-    if (c.delivered != g->delivered)
-        g->moved_at = t->now;
-    g->delivered = c.delivered;
-    bool limited = t->term.limits.messages > 0 || t->term.limits.bytes > 0;
-    bool counts = t->now - g->moved_at >= (limited ? QUEUES_TICK : QUEUES_STUCK_AFTER);
+    note_deliveries(t, q, &c);
+    bool is_slow = g->moved_at > g->level_at;
+    bool counts =
+        t->now - g->level_at >= (is_slow || queues_are_limited(t) ? QUEUES_TICK : QUEUES_STUCK_AFTER);
     if (counts != (q->filter_count > 0))
         set_counting(t, q, &c, counts);
     queue_watch(t, q);

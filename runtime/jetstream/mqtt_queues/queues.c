@@ -24,6 +24,7 @@ struct queue *queue_slot(struct queues *t, slice name)
     if (q != NULL || (q = calloc(1, sizeof *q)) == NULL)
         return q;
     q->deleted = true;
+    q->behind_at = t->now;
     memcpy(q->name, name.ptr, QUEUE_NAME);
     table_put(&t->term.queues, &q->item, slice_make(q->name, QUEUE_NAME));
     return q;
@@ -239,6 +240,32 @@ static void visit(struct queues *t, struct queue *q, unsigned *lines)
         queue_wake(t, q);
 }
 
+/* A server that is known to be older is named at once. One that is not known at all gets a minute. */
+static void warn_of_older_servers(struct queues *t)
+{
+    enum { NAME_MAX_SHOWN = 100 };
+    char line[400];
+    if (t->term.count == 0 || t->sink.is_supported(t->sink.ctx)) {
+        t->term.warn_at = t->now + WARN_INTERVAL;
+        t->term.has_named_older = false;
+        return;
+    }
+    slice name = slice_first(t->sink.older_server(t->sink.ctx), NAME_MAX_SHOWN);
+    if (t->now < t->term.warn_at && (name.len == 0 || t->term.has_named_older))
+        return;
+    t->term.warn_at = t->now + 60 * WARN_INTERVAL;
+    t->term.has_named_older = name.len > 0;
+    snprintf(line, sizeof line,
+             "server \"%.*s\" does not support session queues, and loses their messages if it leads "
+             "$MQTT_msgs or serves their clients. Stop it, and set mqtt.session_form to consumers first: see "
+             "docs/older-servers.md",
+             (int)name.len, (const char *)slice_ptr(name));
+    t->sink.warn(t->sink.ctx,
+                 name.len > 0 ? line
+                              : "a server of the cluster is not known to support session queues; set "
+                                "mqtt.session_form to consumers before Go servers or earlier releases join");
+}
+
 static void tick(struct queues *t)
 {
     struct queue *list = t->term.watched;
@@ -253,14 +280,7 @@ static void tick(struct queues *t)
     queues_expire_links(t);
     queues_find_groups(t);
     queues_forget_publishers(t);
-    if (t->term.count == 0 || t->sink.is_supported(t->sink.ctx)) {
-        t->term.warn_at = t->now + WARN_INTERVAL;
-    } else if (t->now >= t->term.warn_at) {
-        t->term.warn_at = t->now + 60 * WARN_INTERVAL;
-        t->sink.warn(t->sink.ctx,
-                     "a server of the cluster is not known to support session queues; set "
-                     "mqtt.session_form to consumers before Go servers or earlier releases join");
-    }
+    warn_of_older_servers(t);
 }
 
 /* ---- the turn ---- */

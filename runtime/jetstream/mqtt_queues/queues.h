@@ -42,6 +42,9 @@ struct queues_sink {
     struct queues_share (*smallest_share)(void *ctx);
     /* Returns whether all servers of the JetStream domain know queues. */
     bool (*is_supported)(void *ctx);
+    /* Returns the name of a running server that has announced no support, valid in this turn; or an empty
+     * one. */
+    slice (*older_server)(void *ctx);
     /* Reports a new filter of a queue, with QUEUES_TOPICS. */
     void (*wants)(void *ctx, slice subject);
     /* Counts one message that a queue has dropped. */

@@ -3,7 +3,7 @@
  *   queues.c    lifetime, the turn, retention     requests.c  requests, links and replies
  *   entries.c   writing and reading entries       backlog.c   finding, sending and releasing messages
  *   filters.c   filters and positions             bounds.c    limits, expiry and a store that is nearly full
- *   groups.c    consumers that stand still        limits.c    the limits of the stream
+ *   groups.c    consumers that are behind         limits.c    the limits of the stream
  *   publishers.c  the order of writes
  *
  * Invariants:
@@ -24,7 +24,8 @@
 
 #define QUEUES_MS   INT64_C(1000000)
 #define QUEUES_TICK (1000 * QUEUES_MS)
-/* A reader or group that makes no progress for so long counts as offline. */
+/* A reader or group gives way in a full store if it makes no progress for so long, or is behind for so long.
+ */
 #define QUEUES_STUCK_AFTER (30 * QUEUES_TICK)
 
 enum {
@@ -73,7 +74,13 @@ struct queue_reader {
 /* The consumer of a shared subscription, or of a session without a queue. */
 struct queue_group {
     uint64_t delivered, dropped_through; /* sequences of the stream */
+    uint64_t deliveries;                 /* as in struct holder_consumer */
     int64_t moved_at;                    /* when `delivered` last changed */
+    /* When the consumer was last seen to keep up, and the stream's last sequence then. */
+    int64_t level_at;
+    uint64_t level_end;
+    /* The queue's `rest` may include up to so many messages that the consumer has delivered since. */
+    uint64_t overcounted;
     size_t consumer_len;
     uint8_t consumer[]; /* its name */
 };
@@ -93,6 +100,7 @@ struct queue {
     uint64_t listed_bytes, rest, rest_bytes, rest_from;
     uint64_t count_from; /* the queue counts by itself from here, until it is level with `indexed`; or 0 */
     uint64_t newest, newest_sent;
+    int64_t behind_at; /* since when it has had messages that are not sent */
     /* The latest expiry of its messages, and the earliest of those that expire before an older message. */
     uint32_t last_expiry, early_expiry;
     /* The messages that its paused filters hold. They have limits of their own, so that they displace no
@@ -110,6 +118,7 @@ struct queue {
     bool deleted;        /* it remains only until its writes are stored */
     bool ready;          /* it is in the list `ready` or `congested` */
     bool has_paused;
+    bool is_pruning; /* a limit has started its count, so messages expire even if they were sent before */
 
     uint64_t excess; /* bytes that it must give up because the store is nearly full */
     uint64_t dropped, logged;
@@ -155,9 +164,10 @@ struct queues_term {
     int64_t tick_at, release_at, retry_at, audit_at, warn_at, forget_at;
     uint64_t entries, entry_bytes; /* the entries in the stream; the sum of the queues' `entry_size` */
     uint64_t oldest;               /* no message of a topic has a lower sequence */
-    uint64_t evicting; /* the last message that the stream's limits have taken, until it has left; or 0 */
-    int64_t evict_at;  /* when max_age takes the next message; 0: never */
-    bool must_audit;   /* there was a bulk removal */
+    uint64_t evicting;    /* the last message that the stream's limits have taken, until it has left; or 0 */
+    int64_t evict_at;     /* when max_age takes the next message; 0: never */
+    bool has_named_older; /* the log has named a server that does not know queues */
+    bool must_audit;      /* there was a bulk removal */
     bool must_find_entries; /* ... which may have taken entries */
     int64_t spares_until; /* Until then retention keeps everything, because damage may have taken an entry; 0:
                              not. */
@@ -190,6 +200,11 @@ struct queues {
 #define EACH_QUEUE(t, q)                                                              \
     for (struct queue * (q) = table_item_after(&(t)->term.queues, NULL); (q) != NULL; \
          (q) = table_item_after(&(t)->term.queues, &(q)->item))
+
+static inline bool queues_are_limited(const struct queues *t)
+{
+    return t->term.limits.messages > 0 || t->term.limits.bytes > 0;
+}
 
 static inline uint64_t queue_messages(const struct queue *q)
 {
@@ -268,8 +283,11 @@ enum store_rc queue_drop_withheld(struct queues *, struct queue *,
 void queue_forget(struct queues *, struct queue *);
 /* Starts to count the messages of a queue that has forgotten them. */
 void queue_recount(struct queues *, struct queue *);
-/* Starts to count the queue's messages again, without those that have expired. */
-void queue_drop_expired(struct queues *, struct queue *);
+/* Starts to count the messages that are not sent again, without those that have expired or left the stream.
+ */
+void queue_recount_unsent(struct queues *, struct queue *);
+/* Lets the sent messages expire before a limit drops others. Call it before the reader ends. */
+void queue_note_sent_expiries(struct queue *);
 /* Hands the shared messages that queues have released to retention. */
 void queues_release(struct queues *);
 
@@ -282,7 +300,7 @@ enum store_rc queue_trim(struct queues *, struct queue *);
 void queue_note_drop(struct queues *, struct queue *);
 /* Logs what the queue has dropped, if that is due. Returns whether it did. */
 bool queue_log_drops(struct queues *, struct queue *);
-/* Shortens the largest offline queues while the store is nearly full. */
+/* Shortens the largest offline or slow queues while the store is nearly full. */
 void queues_relieve(struct queues *);
 /* Returns whether the store lacks the room for so many bytes, and offline queues are about to give way. */
 bool queues_make_room(struct queues *, uint64_t bytes);
@@ -305,6 +323,8 @@ void queues_forget_publishers(struct queues *);
 void queues_find_groups(struct queues *);
 /* Brings a group's queue in line with its consumer, or deletes it if that is gone. */
 void queue_follow_group(struct queues *, struct queue *);
+/* Notes that the group's consumer keeps up, so that its queue stops counting. */
+void queue_note_level(const struct queues *, struct queue_group *);
 /* Returns whether the consumer is that of a group which has dropped the message. */
 bool queues_group_dropped(const struct queues *, slice consumer, uint64_t seq);
 

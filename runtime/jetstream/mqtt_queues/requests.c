@@ -137,6 +137,7 @@ static void end_reader(struct queues *t, struct queue *q)
 {
     for (; q->reader.in_doubt > 0; q->reader.in_doubt--)
         queue_note_drop(t, q);
+    queue_note_sent_expiries(q);
     q->reader = (struct queue_reader){.link = NULL};
 }
 

@@ -265,7 +265,8 @@ bool stream_consumer_from(const struct stream *s, slice name, size_t skip, struc
     const struct stream_consumer *c = m->list[at];
     const struct consumer_state *state = c->ops->state != NULL ? c->ops->state(c->consumer) : NULL;
     *out = (struct holder_consumer){name_of(c->config), c->config->filter_subject,
-                                    state != NULL ? state->delivered.stream : c->ops->floor(c->consumer)};
+                                    state != NULL ? state->delivered.stream : c->ops->floor(c->consumer),
+                                    state != NULL ? state->delivered.consumer : 0};
     return true;
 }
 

@@ -28,7 +28,8 @@ void stream_set_holder(struct stream *, struct stream_holder *);
 /* A consumer as this replica knows it. The slices are valid until the consumer changes. */
 struct holder_consumer {
     slice name, filter;
-    uint64_t delivered; /* it has delivered or passed the messages up to this sequence */
+    uint64_t delivered;  /* it has delivered or passed the messages up to this sequence */
+    uint64_t deliveries; /* counts them, with the repeats */
 };
 /* Gets the consumer that comes `skip` places after the first one whose name is not below `name`. Returns
  * false if there is none. */

@@ -146,6 +146,23 @@ static struct queues_share smallest_share(void *ctx)
 }
 
 /* A server without JetStream counts too, since it may serve MQTT clients. */
+static const struct js_peer *find_older(const struct js_cluster *c)
+{
+    const struct js_peers *peers = c != NULL ? js_cluster_peers(c) : NULL;
+    for (size_t i = 0; peers != NULL && i < peers->count; i++) {
+        if (peers->list[i].online && !peers->list[i].mqtt_queues)
+            return &peers->list[i];
+    }
+    return NULL;
+}
+
+/* A peer that has sent no statistics yet may just have started. */
+static slice older_server(void *ctx)
+{
+    const struct js_peer *p = find_older(((const struct hosted_stream *)ctx)->shard->node->cluster);
+    return p != NULL && p->reported_at != 0 ? p->name : SLICE_EMPTY;
+}
+
 static bool is_supported(void *ctx)
 {
     const struct js_cluster *c = ((const struct hosted_stream *)ctx)->shard->node->cluster;
@@ -161,11 +178,7 @@ static bool is_supported(void *ctx)
         if (p == NULL || !p->mqtt_queues)
             return false;
     }
-    for (size_t i = 0; i < peers->count; i++) {
-        if (peers->list[i].online && !peers->list[i].mqtt_queues)
-            return false;
-    }
-    return true;
+    return find_older(c) == NULL;
 }
 
 static void count_drop(void *ctx)
@@ -234,8 +247,8 @@ static uint32_t store_of(const struct hosted_stream *h)
 
 bool hosted_queues_open(struct hosted_stream *h)
 {
-    const struct queues_sink sink = {h,           reply,      deliver, room, smallest_share, is_supported,
-                                     want_filter, count_drop, warn};
+    const struct queues_sink sink = {
+        h, reply, deliver, room, smallest_share, is_supported, older_server, want_filter, count_drop, warn};
     uint64_t seed;
     if (!stream_has_queues(stream_config(h->engine)))
         return true;

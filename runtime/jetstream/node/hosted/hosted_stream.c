@@ -1,4 +1,6 @@
 #include "delivery/client_info.h"
+#include "delivery/mqtt_copy.h"
+#include "delivery/mqtt_warnings.h"
 #include "delivery/msg_trace.h"
 #include "delivery/msg_trace_request.h"
 #include "jetstream/stream/headers.h"
@@ -57,6 +59,14 @@ static void send_message(void *ctx, const struct stream_message *m)
     struct hosted_stream *h = ctx;
     const struct js_outgoing out = {.to = m->subject, .reply = m->reply, .hdr = m->hdr, .data = m->data};
     js_shard_send(h->shard, h->account, &out);
+}
+
+static void send_republished(void *ctx, const struct stream_message *m)
+{
+    const struct hosted_stream *h = ctx;
+    if (mqtt_copy_is_announced(m->hdr))
+        mqtt_warn(h->shard->delivery->host, h->account, MQTT_WARN_REPUBLISH, m->subject);
+    send_message(ctx, m);
 }
 
 static bool offer_message(void *ctx, const struct stream_message *m)
@@ -612,7 +622,7 @@ static struct stream *make_engine(struct hosted_stream *h, const struct stream_c
                                         .answer = send_message,
                                         .conflict = js_conflict_reply,
                                         .offer = offer_message,
-                                        .republish = send_message,
+                                        .republish = send_republished,
                                         .batch_abandoned = js_event_batch_abandoned,
                                         .log = log_line,
                                         .wake_at = wake_at,
