@@ -413,7 +413,8 @@ static void release(struct mqtt_ack *a, const struct mqtt_js_message *staged)
         return;
     }
     unsigned nibble = flags.len < 2 ? 0 : hex_digit(flags.ptr[1]);
-    /* Other domains have the same sequences, and so has a stream that was created again. */
+    /* Other domains have the same sequences, and so has a stream that was created again. $MQTT_msgs
+     * recognizes this form, and remembers it beyond its duplicate window (jetstream/stream/rules.c). */
     snprintf(msg_id, sizeof msg_id, "q2-%s%llu-%x", mqtt_of(a->client)->account->token,
              (unsigned long long)staged->seq, (unsigned)hash_bytes(staged->time, 0));
     struct codec_out lines = {.grow = delivery_text_grow};

@@ -569,6 +569,37 @@ static void settle(struct simulation *g, bool (*reached)(const struct simulation
     }
 }
 
+/* Publishes until a PUBREL is sent, and follows it for so many short steps. Returns how many it has taken. */
+static unsigned follow_release(struct simulation *g, unsigned steps)
+{
+    for (unsigned n = 0; n < 100000 && (g->out.id == 0 || !g->out.released); n++) {
+        g->to_publish += g->to_publish == 0;
+        run(g, MS / 10);
+    }
+    unsigned taken = 0;
+    for (uint16_t id = g->out.id; taken < steps && g->out.id == id; taken++)
+        run(g, MS / 50);
+    return taken;
+}
+
+/* The publisher's server ends during the release of a QoS 2 message, and both stay away for longer than a
+ * stream's duplicate window. */
+static void interrupt_release(struct simulation *g)
+{
+    struct peer *p = &g->peers[PEERS - 1];
+    follow_release(g, (unsigned)rng_below(sched_rng(g->sched, RNG_FAULTS), 1 + follow_release(g, 10000)));
+    const unsigned server = p->server;
+    note(g, p, "is interrupted on", server + 1, g->out.id);
+    sum.restarts++;
+    g->failures++;
+    (void)event_apply_any(&g->site, EVENT_ENDS, server, NULL);
+    for (unsigned i = 0; i < PEERS; i++)
+        hang_up(&g->peers[i]);
+    sim_server_run(g->servers[0], 130 * SECOND);
+    site_start(&g->site, server);
+    recover(g);
+}
+
 /* Lets ten seconds pass, in which the NATS client does not become stale. */
 static void run_with(struct simulation *g, struct sim_client *c)
 {
@@ -714,6 +745,10 @@ const char *mqtt_sim(uint64_t seed, FILE *log)
     for (unsigned i = 0; i < STEPS && violation[0] == '\0'; i++)
         step(g, seed % 8 > 1);
     settle(g, all_has_arrived, "messages are missing");
+    if (violation[0] == '\0' && seed % 8 > 3) {
+        interrupt_release(g);
+        settle(g, all_has_arrived, "messages are missing after a long outage");
+    }
     if (violation[0] == '\0')
         check_nothing_is_left(g, seed % 4 > 1);
     sim_server_free(g->servers[0]);

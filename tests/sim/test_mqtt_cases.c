@@ -490,6 +490,82 @@ static void a_message_that_the_capturing_stream_has_no_room_for_is_not_acknowled
     end();
 }
 
+static void a_response_topic_does_not_hide_a_full_capturing_stream(void)
+{
+    add_server("", JETSTREAM);
+    NEED(READINGS(ONE_MESSAGE));
+    struct sim_client *c = log_in_v5(0), *service = sim_client_new(servers[0], true);
+    const slice request = SLICE_LIT("\x32\x0b\0\1r\0\1\4\x08\0\1ax");
+    sim_client_send(service, "SUB r 1\r\n");
+    sim_server_run(servers[0], SECOND);
+    CU_ASSERT_TRUE(exchange(c, request, PUBACK));
+    CU_ASSERT_PTR_NOT_NULL(strstr(sim_client_text(service), "MSG r 1 a "));
+    CU_ASSERT_TRUE(exchange(c, request, SLICE_LIT("\xe0\1\x97")));
+    end();
+}
+
+/* The full stream keeps the release from completing, so the device repeats it after each wait. */
+static void a_release_is_stored_once_however_late_it_is_repeated(void)
+{
+    const enum sim_end ends[] = {SIM_END_KILL, SIM_END_STOP};
+    add_server("", JETSTREAM);
+    NEED(READINGS(ONE_MESSAGE));
+    struct sim_client *c = log_in(0, 'p', false);
+    publish(c, TO("r", 1), '1', 1);
+    subscribe_and_leave(0, 's', SLICE_LIT("\x82\6\0\1\0\1r\1"));
+    publish(c, TO("r", 2), '2', 1);
+    for (size_t i = 0; i < 3; i++) {
+        NEED(!exchange(c, PUBREL, PUBCOMP));
+        c = log_in(0, 's', true);
+        CU_ASSERT_TRUE(receives(c, i == 0 ? "2" : ""));
+        sim_client_close(c);
+        if (i < 2)
+            sim_server_end(servers[0], ends[i]);
+        sim_server_run(servers[0], 300 * SECOND);
+        if (i < 2)
+            sim_server_again(servers[0], config);
+        c = log_in(0, 'p', true);
+    }
+    NEED(api_says("$JS.API.STREAM.PURGE.R", "", "\"purged\":1"));
+    CU_ASSERT_TRUE(exchange(c, PUBREL, PUBCOMP) && receives(log_in(0, 's', true), ""));
+    end();
+}
+
+/* Publishes with this ID below the subjects of $MQTT_msgs, and returns whether that was a duplicate. */
+static bool is_duplicate(const char *id)
+{
+    struct sim_client *c = sim_client_new(servers[0], false);
+    size_t size = strlen(id) + 26;
+    sim_client_send(c,
+                    "CONNECT {\"headers\":true}\r\nSUB _A 1\r\n"
+                    "HPUB $MQTT.msgs.t _A %zu %zu\r\nNATS/1.0\r\nNats-Msg-Id:%s\r\n\r\n\r\n",
+                    size, size, id);
+    sim_server_run(servers[0], SECOND);
+    CU_ASSERT_PTR_NOT_NULL(strstr(sim_client_text(c), "\"seq\""));
+    bool said = strstr(sim_client_text(c), "duplicate") != NULL;
+    sim_client_close(c);
+    return said;
+}
+
+static void only_the_newest_ids_of_releases_outlast_the_duplicate_window(void)
+{
+    add_server("", JETSTREAM);
+    log_in(0, 'p', false);
+    NEED(!is_duplicate("q2-1-a") && !is_duplicate("q2-1") && !is_duplicate("order-1-a"));
+    sim_server_run(servers[0], 300 * SECOND);
+    CU_ASSERT_TRUE(is_duplicate("q2-1-a") && !is_duplicate("q2-1") && !is_duplicate("order-1-a"));
+    struct sim_client *c = sim_client_new(servers[0], false);
+    sim_client_send(c, "CONNECT {\"headers\":true,\"verbose\":false}\r\n");
+    for (unsigned i = 0; i < 16384; i++) {
+        sim_client_send(c, "HPUB $MQTT.msgs.t 36 36\r\nNATS/1.0\r\nNats-Msg-Id:q2-%05u-a\r\n\r\n\r\n", i);
+        if (i % 512 == 511)
+            sim_server_run(servers[0], SECOND / 10);
+    }
+    sim_server_run(servers[0], 300 * SECOND);
+    CU_ASSERT_TRUE(is_duplicate("q2-00000-a") && !is_duplicate("q2-1-a"));
+    end();
+}
+
 static void a_cluster_warns_of_a_stream_that_captures_a_topic(void)
 {
     for (unsigned server = 0; server < 3; server++) {
@@ -553,6 +629,9 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_cluster_above_its_limit_drops_the_excess_at_once),
     UNIT_TEST(wills_after_a_crash_do_not_take_a_round_trip_each),
     UNIT_TEST(a_message_that_the_capturing_stream_has_no_room_for_is_not_acknowledged),
+    UNIT_TEST(a_response_topic_does_not_hide_a_full_capturing_stream),
+    UNIT_TEST(a_release_is_stored_once_however_late_it_is_repeated),
+    UNIT_TEST(only_the_newest_ids_of_releases_outlast_the_duplicate_window),
     UNIT_TEST(a_cluster_warns_of_a_stream_that_captures_a_topic),
     UNIT_TEST(a_source_gets_the_acknowledged_messages_of_a_cluster_after_an_outage),
 };

@@ -314,7 +314,7 @@ static bool needs_ids_file(const struct stream *s, int64_t now)
     store_state(s->store, &st);
     if (s->ids.count > 0)
         return s->ids.count <= IDS_FILE_MAX;
-    return st.bytes >= WORTH_A_FILE && id_window(s) > 0 && st.last_ts > stream_wall(s, now) - id_window(s);
+    return st.bytes >= WORTH_A_FILE && id_window(s) > 0 && st.last_ts > ids_expired_at(s, st.last_ts, now);
 }
 
 bool stream_checkpoint_write(const struct stream *s, enum checkpoint_file file, int64_t now,

@@ -376,7 +376,8 @@ static enum store_rc check_last_message(const struct loading *l)
 
 enum store_rc history_log_read(struct stream *s, uint64_t last, int64_t now)
 {
-    struct loading l = {.s = s, .last = last, .expired = stream_wall(s, now) - id_window(s)};
+    struct loading l = {
+        .s = s, .last = last, .expired = lasting_ids(s) > 0 ? INT64_MIN : stream_wall(s, now) - id_window(s)};
     enum store_rc rc = store_notes_read(s->history.store, load_notes, &l);
     if (rc == STORE_OK)
         rc = check_last_message(&l);
@@ -434,7 +435,7 @@ enum store_rc history_log_find_deferred(struct stream *s, int64_t now)
     if (s->history.through == 0 || is_replicated(s))
         return STORE_OK;
     store_state(s->history.store, &st);
-    const int64_t expired = stream_wall(s, now) - id_window(s);
+    const int64_t expired = ids_expired_at(s, st.last_ts, now);
     uint64_t seq = s->ids_through < st.first ? st.first : s->ids_through + 1;
     for (uint64_t read = 0; st.last_ts > expired && seq <= st.last && read < DEFERRED_MAX; seq++) {
         enum store_rc rc = store_load_now(s->history.store, seq, &m);

@@ -35,7 +35,7 @@ static void find_window(struct stream *s, int64_t now)
     store_state(s->store, &st);
     s->recover_from = st.last + 1;
     if (id_window(s) > 0 && st.msgs > 0 && s->ids_through < st.last &&
-        store_seq_from_time(store_local(s->store), stream_wall(s, now) - id_window(s), &s->recover_from) !=
+        store_seq_from_time(store_local(s->store), ids_expired_at(s, st.last_ts, now), &s->recover_from) !=
             STORE_OK)
         s->recover_from = st.first;
     msg_ids_undo(&s->ids, st.last);

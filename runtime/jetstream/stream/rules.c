@@ -124,6 +124,31 @@ bool keeps_id(const struct stream *s, slice hdr)
     return s->config.duplicate_window > 0 || dead_copy_addressee(hdr).len > 0;
 }
 
+size_t lasting_ids(const struct stream *s)
+{
+    enum { RELEASES_KEPT = 16384 };
+    return stream_has_queues(&s->config) ? RELEASES_KEPT : 0;
+}
+
+int64_t ids_expired_at(const struct stream *s, int64_t last, int64_t now)
+{
+    int64_t wall = stream_wall(s, now);
+    return (lasting_ids(s) > 0 && last > 0 && last < wall ? last : wall) - id_window(s);
+}
+
+/* Returns whether this is the id of a QoS 2 release, "q2-[DOMAIN.]SEQUENCE-HASH" (mqtt/publish.c). The Go
+ * server and release 0.3.0 omit the hash, so that theirs can name another message later. */
+static bool is_release_id(slice id)
+{
+    const slice prefix = SLICE_LIT("q2-");
+    if (!slice_starts(id, prefix))
+        return false;
+    size_t end = id.len;
+    while (end > prefix.len && id.ptr[end - 1] != '-' && id.ptr[end - 1] != '.')
+        end--;
+    return end > prefix.len && id.ptr[end - 1] == '-';
+}
+
 void stream_prefetch_id(const struct stream *s, slice hdr)
 {
     enum { CACHED_IDS = 32768 }; /* The processor's cache holds the slots of so many. */
@@ -140,7 +165,8 @@ enum verdict rule_duplicate(struct incoming *d)
         return VERDICT_PASS;
     if (s->rewound) /* The table may have the IDs of lost messages. */
         return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_WRITE_FAILED));
-    d->duplicate_of = msg_ids_find(&s->ids, id, d->ts, id_window(s));
+    bool lasts = lasting_ids(s) > 0 && is_release_id(id);
+    d->duplicate_of = msg_ids_find(&s->ids, id, d->ts, lasts ? INT64_MAX : id_window(s));
     return d->duplicate_of == 0 ? VERDICT_PASS : VERDICT_DUPLICATE;
 }
 

@@ -440,11 +440,13 @@ enum store_rc stream_truncate(struct stream *s, uint64_t last, int64_t now)
 
 static void forget_ids(struct stream *s, int64_t wall)
 {
-    if (s->ids.count == 0) /* An undo may have taken the id that the time was set for. */
+    size_t lasting = lasting_ids(s), excess = s->ids.count > lasting ? s->ids.count - lasting : 0;
+    if (excess == 0) /* An undo may have taken the id that the time was set for. */
         s->forget_at = STORE_TIME_NONE;
-    if (s->ids.count == 0 || (s->forget_at != STORE_TIME_NONE && s->forget_at > wall))
+    if (excess == 0 || (s->forget_at != STORE_TIME_NONE && s->forget_at > wall))
         return;
-    msg_ids_expire(&s->ids, wall, id_window(s), FORGET_STEP, &s->forget_at);
+    msg_ids_expire(&s->ids, wall, id_window(s), lasting > 0 && excess < FORGET_STEP ? excess : FORGET_STEP,
+                   &s->forget_at);
     /* Ids that are still overdue go in the next turn, so that expiry keeps up with any rate of publishes. */
     if (s->forget_at > wall && s->forget_at < wall + FORGET_APART)
         s->forget_at = wall + FORGET_APART;

@@ -255,6 +255,12 @@ bool incoming_remove_header(struct incoming *, enum header);
  * A stream with sources may have no duplicate window, and then keeps only the ids of redriven messages. */
 int64_t id_window(const struct stream *);
 bool keeps_id(const struct stream *, slice hdr);
+/* Returns how many of its newest ids the stream keeps beyond that time. MQTT's stream needs them because a
+ * client may repeat the release of a QoS 2 message after an outage of any length. */
+size_t lasting_ids(const struct stream *);
+/* Returns the time up to which a start need not read messages for their ids. `last` is the time of the
+ * stream's last message. */
+int64_t ids_expired_at(const struct stream *, int64_t last, int64_t now);
 
 /* These record the error in the message's `why` and return VERDICT_REFUSED. */
 enum verdict refuse(struct incoming *, enum js_error);

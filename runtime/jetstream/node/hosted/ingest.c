@@ -97,7 +97,7 @@ static enum delivery_verdict take(struct delivery_service *ingress, struct deliv
     if (!accepts(h, m->hdr))
         return DELIVERY_NO;
     slice reply = m->reply;
-    if (from->capture != NULL && !from->imported && reply.len == 0 && h->confirms_mqtt)
+    if (from->capture != NULL && !from->imported && h->confirms_mqtt)
         m->reply = from->capture->expect_ack(from->capture);
     else if (from->from >= FROM_ROUTE || from->capture != NULL)
         warn_of_unconfirmed_mqtt(h, m->hdr);
