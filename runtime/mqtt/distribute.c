@@ -181,6 +181,8 @@ static void retain(const struct mqtt_publisher *s, const struct mqtt_publication
         codec_out_put(&hdr, p->lines);
         codec_out_put(&hdr, SLICE_LIT("\r\n"));
     }
+    if (p->payload.len > 0)
+        mqtt_sync_own(s->account->sync, s->loop, subject);
     if (hdr.len == 0 || !codec_out_ok(&hdr))
         fail_for_memory(s, a);
     else

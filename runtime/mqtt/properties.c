@@ -292,6 +292,13 @@ static void write_own(struct writer *w, slice name, slice value)
     }
 }
 
+/* Returns whether a server adds this header to a message when it stores it. */
+static bool is_of_the_write(slice name)
+{
+    return slice_eq_str(name, "Nats-Msg-Id") || slice_eq_str(name, "Nats-Request-Info") ||
+           slice_eq_str(name, "Nats-Expected-Last-Subject-Sequence");
+}
+
 void mqtt_properties_write(slice hdr, slice reply, bool stored, int64_t now_ms, struct codec_out *out)
 {
     struct writer w = {.out = out, .now_ms = now_ms};
@@ -306,8 +313,7 @@ void mqtt_properties_write(slice hdr, slice reply, bool stored, int64_t now_ms, 
             continue;
         if (slice_starts(e.name, SLICE_LIT(OWN)))
             write_own(&w, slice_from(e.name, sizeof OWN - 1), e.value);
-        else if (!stored ||
-                 !(slice_eq_str(e.name, "Nats-Msg-Id") || slice_eq_str(e.name, "Nats-Request-Info")))
+        else if (!stored || !is_of_the_write(e.name))
             write_pair(&w, e.name, e.value);
     }
 }

@@ -14,7 +14,7 @@
 #define WANT_LINGER (10 * WANT_RENEW)
 #define PEER_FORGET (MQTT_SECOND * 7 * 86400)
 
-enum { PEERS_MAX = 65536, WANTS_MAX = 65536, WATCHED_MAX = 1024 };
+enum { PEERS_MAX = 65536, WANTS_MAX = 65536, OWN_WANTS_MAX = WANTS_MAX / 2, WATCHED_MAX = 1024 };
 
 /* ---- stamps ---- */
 
@@ -234,6 +234,30 @@ uint64_t mqtt_sync_want(struct mqtt_sync *y, struct net_loop *l, slice filter)
     return ticket;
 }
 
+/* Makes or renews the want for the topic of an own value. It leaves half of the table to filters. The next
+ * renewal repairs an allocation failure. The lock is held. */
+static void want_own(struct mqtt_sync *y, struct net_loop *l, slice topic)
+{
+    struct byte_buf subject = {0};
+    buf_slice(&subject, SLICE_LIT(MQTT_RETAINED_PREFIX));
+    buf_slice(&subject, topic);
+    struct mqtt_want *w = subject.failed ? NULL : table_get(&y->wants, buf_view(&subject));
+    if (w != NULL)
+        w->used_at = l->now;
+    else if (y->wants.count < OWN_WANTS_MAX)
+        want(y, l, topic);
+    buf_free(&subject);
+}
+
+void mqtt_sync_own(struct mqtt_sync *y, struct net_loop *l, slice topic)
+{
+    if (y == NULL || !y->is_edge)
+        return;
+    pthread_mutex_lock(&y->lock);
+    want_own(y, l, topic);
+    pthread_mutex_unlock(&y->lock);
+}
+
 bool mqtt_sync_has_fetched(const struct mqtt_sync *y, uint64_t ticket)
 {
     return y == NULL || y->fetched >= ticket;
@@ -277,6 +301,19 @@ static void adopt_wants(struct mqtt_sync *y)
     buf_free(&a.filters);
 }
 
+/* Renews the wants of the values that were published here. The lock is held. */
+static void want_own_values(struct mqtt_sync *y)
+{
+    struct mqtt_matches all = {.count = 0};
+    mqtt_retained_collect(y->account->retained, SLICE_LIT(">"), &all);
+    for (size_t i = 0; i < all.count; i++) {
+        const struct mqtt_message *m = all.items[i];
+        if (!sync_is_removal(m) && !mqtt_sync_is_foreign(y, m->hdr))
+            want_own(y, y->loop, m->subject);
+    }
+    mqtt_matches_free(&all);
+}
+
 /* Deletes the copies of other domains' values that no want matches. The lock is held. */
 static void evict_copies(struct mqtt_sync *y)
 {
@@ -307,11 +344,15 @@ static void renew_wants(struct mqtt_sync *y)
 {
     struct net_loop *l = y->loop;
     bool is_full = y->full_at != 0 && l->now - y->full_at < WANT_RENEW / 2;
-    if (y->renewed_at != 0 && l->now - y->renewed_at < (is_full ? FULL_RENEW : WANT_RENEW))
+    bool is_loading = mqtt_retained_loading(y->account->retained, l->now);
+    if (y->renewed_at != 0 && l->now - y->renewed_at < (is_full ? FULL_RENEW : WANT_RENEW) &&
+        (is_loading || !y->renewed_during_load))
         return;
+    y->renewed_during_load = is_loading;
     pthread_mutex_lock(&y->lock);
     bool is_first = y->renewed_at == 0 && y->serial == 0;
     adopt_wants(y);
+    want_own_values(y);
     y->inherited = is_first ? y->serial : y->inherited;
     mqtt_wants_expire(&y->wants, y->account->account, &l->reader,
                       is_full ? y->renewed_at - MQTT_SECOND : l->now - WANT_LINGER);

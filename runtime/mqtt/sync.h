@@ -3,8 +3,8 @@
  * While the link is up, a retained write reaches the other domain's stream by interest. Each end *pulls* what
  * it may have missed: when the link returns, when such a write has not reached its index, and every five
  * minutes. Of two values or removals, the one with the later stamp wins (message.h). An edge server
- * (delivery/mqtt_edge.h) takes only the topics of its clients' filters, and pulls those of a new filter
- * before its SUBACK. It takes all while a hub does not answer pulls.
+ * (delivery/mqtt_edge.h) takes only the topics of its clients' filters and of its own values, and pulls
+ * those of a new filter before its SUBACK. It takes all while a hub does not answer pulls.
  *
  * Owner thread: the first loop, unless a function is marked. `y` may be NULL: the server has no leaf
  * connections. */
@@ -26,6 +26,9 @@ void mqtt_sync_free(struct mqtt_sync *y);
 
 /* [loop l] Notes that a filter is in use, and returns a ticket for the next function. */
 uint64_t mqtt_sync_want(struct mqtt_sync *y, struct net_loop *l, slice filter);
+/* [loop l] Notes that this server retains a value on the topic. An edge server then follows the topic too,
+ * because it would otherwise miss a removal, and offer the value to its hub again. */
+void mqtt_sync_own(struct mqtt_sync *y, struct net_loop *l, slice topic);
 /* [any] Returns whether the hub's values for the filters up to this ticket are stored, or cannot be had now.
  */
 bool mqtt_sync_has_fetched(const struct mqtt_sync *y, uint64_t ticket);

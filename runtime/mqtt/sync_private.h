@@ -90,6 +90,7 @@ struct mqtt_sync {
     int64_t full_at;    /* when the store last had no room for a pulled value; 0: never */
     atomic_uint losses; /* counts the messages that were dropped on allocation failure */
     uint32_t last_id;
+    bool renewed_during_load; /* The last renewal may have missed own values. */
     bool stopped;
 };
 
@@ -97,6 +98,8 @@ struct mqtt_sync {
 void sync_send(const struct sync_peer *p, const char *verb, struct byte_buf *body);
 /* Appends the header lines of a retained message with this stamp, and without those that steer a stream. */
 void sync_put_lines(slice hdr, struct mqtt_stamp stamp, struct byte_buf *out);
+/* Returns whether `m` is NULL or a removal marker. */
+bool sync_is_removal(const struct mqtt_message *m);
 /* [any] Has the peers advanced soon. */
 void sync_kick(struct mqtt_sync *y);
 

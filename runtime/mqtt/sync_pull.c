@@ -151,7 +151,7 @@ static void on_stored(void *ctx, const struct mqtt_reply *r)
         end_import(i, again ? MQTT_PASSING : outcome);
 }
 
-static bool is_removal(const struct mqtt_message *m)
+bool sync_is_removal(const struct mqtt_message *m)
 {
     return m == NULL || (m->payload.len == 0 && !m->partial);
 }
@@ -176,8 +176,8 @@ static void import(struct sync_peer *p, struct mqtt_message *m, int64_t time, co
         return;
     }
     *i = (struct import){
-        .peer = p, .message = m, .kind = "", .follows_marker = old != NULL && is_removal(old)};
-    if (p->pull.is_first && !is_removal(m))
+        .peer = p, .message = m, .kind = "", .follows_marker = old != NULL && sync_is_removal(old)};
+    if (p->pull.is_first && !sync_is_removal(m))
         i->kind = SYNC_FETCHED;
     else if (!p->pull.is_first && has_qos(m) && mqtt_sync_is_foreign(p->sync, m->hdr))
         i->kind = SYNC_QUEUED;
@@ -202,7 +202,8 @@ void sync_on_value(struct sync_peer *p, const struct mqtt_message *m)
     if (old == NULL && mqtt_retained_is_from_here(p->sync->account->host, m->hdr) &&
         mqtt_sync_is_foreign(p->sync, m->hdr))
         return;
-    bool differs = is_removal(m) ? !is_removal(old) : old == NULL || !slice_eq(old->payload, m->payload);
+    bool differs =
+        sync_is_removal(m) ? !sync_is_removal(old) : old == NULL || !slice_eq(old->payload, m->payload);
     if (old != NULL)
         old->seen = p->pull.id;
     if (differs && (old == NULL || stamp.time > old->time))
@@ -219,7 +220,7 @@ static void remove_unlisted(struct sync_peer *p)
     while (own->count > 0 && p->pull.writes < SYNC_PAGE) {
         struct mqtt_message *m = own->items[--own->count];
         struct byte_buf b = {0};
-        if (m->seen != p->pull.id && !m->replaced && !is_removal(m) && mqtt_sync_is_foreign(y, m->hdr) &&
+        if (m->seen != p->pull.id && !m->replaced && !sync_is_removal(m) && mqtt_sync_is_foreign(y, m->hdr) &&
             m->time < env_wall_ns(y->loop->env) - COPY_SETTLED) {
             buf_slice(&b, SLICE_LIT(MQTT_RETAINED_PREFIX));
             buf_slice(&b, m->subject);

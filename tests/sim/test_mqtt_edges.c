@@ -174,6 +174,52 @@ static void a_value_stays_replaced_after_its_successor_has_expired(void)
     end();
 }
 
+/* No client of the edge server subscribes to the topic. */
+static void a_value_of_an_edge_server_stays_removed_after_the_hub_restarts(void)
+{
+    enum { LINK_IS_UP, EDGE_HAS_RESTARTED, EDGE_IS_AWAY, CASES };
+    for (unsigned when = 0; when < CASES; when++) {
+        struct sim_client *publishers[2];
+        char hub[sizeof config];
+        add_server("", PLAIN_HUB);
+        memcpy(hub, config, sizeof hub);
+        add_server("", EDGE);
+        for (unsigned i = 0; i < 2; i++)
+            publishers[i] = log_in(i, 'p', false);
+        sim_server_run(servers[0], 5 * SECOND);
+        publish(publishers[1], TO("t", 1, .retain = true), 'x', 1);
+        sim_server_run(servers[0], SECOND);
+        if (when != LINK_IS_UP)
+            sim_server_end(servers[1], SIM_END_STOP);
+        if (when == EDGE_HAS_RESTARTED) {
+            sim_server_again(servers[1], config);
+            sim_server_run(servers[0], 700 * SECOND);
+        }
+        publish(publishers[0], TO("t", 1, .retain = true), 0, 0);
+        if (when == EDGE_IS_AWAY)
+            sim_server_again(servers[1], config);
+        sim_server_run(servers[0], 20 * SECOND);
+        sim_server_end(servers[0], SIM_END_STOP);
+        sim_server_again(servers[0], hub);
+        sim_server_run(servers[0], 20 * SECOND);
+        struct sim_client *c = log_in(0, 's', false);
+        CU_ASSERT_TRUE(exchange(c, SUBSCRIBE_T, SUBACK) && receives(c, ""));
+        end();
+    }
+}
+
+static void a_pulled_value_gains_no_properties(void)
+{
+    struct sim_client *publishers[2];
+    open_hub_and_edge(publishers);
+    silence_link(true);
+    publish(publishers[1], TO("t", 1, .retain = true), 'x', 1);
+    replace_link();
+    CU_ASSERT_TRUE(
+        exchange(log_in_v5(0), SLICE_LIT("\x82\7\0\1\0\0\1t\0"), SLICE_LIT("\x90\4\0\1\0\0\x31\5\0\1t\0x")));
+    end();
+}
+
 /* The hub has two values as release 0.3.0 stored them. The edge server has published and deleted the first.
  */
 static void an_upgrade_brings_no_deleted_value_back_to_its_server(void)
@@ -323,6 +369,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_value_from_an_outage_is_queued_once_in_each_domain),
     UNIT_TEST(values_that_are_fetched_after_the_suback_arrive_as_retained),
     UNIT_TEST(a_value_stays_replaced_after_its_successor_has_expired),
+    UNIT_TEST(a_value_of_an_edge_server_stays_removed_after_the_hub_restarts),
+    UNIT_TEST(a_pulled_value_gains_no_properties),
     UNIT_TEST(an_upgrade_brings_no_deleted_value_back_to_its_server),
     UNIT_TEST(messages_of_an_edge_server_outlast_an_election_at_the_hub),
     UNIT_TEST(copies_of_the_values_of_a_hub_give_way_to_the_site),
