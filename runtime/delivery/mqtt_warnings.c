@@ -18,8 +18,8 @@ static const char *const texts[MQTT_WARNINGS] = {
         "that a stream republishes " LOWERED "Republish to \"$MQTT.msgs.SUBJECT\" for them",
     [MQTT_WARN_ARRIVAL] =
         "that arrive without their stored copy " LOWERED "Import, map or publish \"$MQTT.msgs.SUBJECT\" too",
-    [MQTT_WARN_MIXED_GROUP] = "can reach both a NATS and an MQTT member of their group. Keep a group to one "
-                              "protocol, or tolerate repeats",
+    [MQTT_WARN_MIXED_GROUP] =
+        "can reach both a NATS and an MQTT member of a group. Keep each group to one protocol",
 };
 
 void mqtt_warnings_enable(struct account *a)
