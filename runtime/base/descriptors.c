@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #define IDLE_TICKS    3
+#define SCARCE_TICKS  60
 #define CLOSES_A_TICK 2048
 #define PAUSE_MS      2
 #define PAUSES_MAX    500 /* of all threads together */
@@ -24,7 +25,9 @@ struct ring {
 struct budgeted_disk {
     struct disk base;
     struct disk *inner;
-    size_t budget;
+    size_t full_budget;
+    size_t budget;      /* less than full_budget until SCARCE_TICKS after the process has run out */
+    unsigned scarce_at; /* that tick */
     void (*pause)(unsigned ms);
     atomic_uint pauses; /* since the last success */
     pthread_mutex_t names, lock;
@@ -112,6 +115,20 @@ static bool close_oldest(struct budgeted_disk *d, size_t kept, unsigned ticks)
     return true;
 }
 
+/* Gives up half of the descriptors for a while, because routes and health probes need some too and cannot
+ * close a file. Returns true if it has closed one. */
+static bool halve_budget(struct budgeted_disk *d)
+{
+    pthread_mutex_lock(&d->lock);
+    size_t kept = d->budget = d->held / 2 < d->budget ? d->held / 2 : d->budget;
+    d->scarce_at = d->tick;
+    pthread_mutex_unlock(&d->lock);
+    unsigned closed = 0;
+    while (closed < CLOSES_A_TICK && close_oldest(d, kept, 0))
+        closed++;
+    return closed > 0;
+}
+
 /* Returns true if a call has failed for lack of descriptors, and is worth repeating. Other threads hold some
  * only for an fsync, so it waits for them. After a wait in vain nobody waits until a call has succeeded. */
 static bool made_room(struct budgeted_disk *d, int rc)
@@ -120,7 +137,7 @@ static bool made_room(struct budgeted_disk *d, int rc)
         atomic_store(&d->pauses, 0);
     if (rc != -EMFILE && rc != -ENFILE)
         return false;
-    if (close_oldest(d, 0, 0))
+    if (halve_budget(d))
         return true;
     if (d->pause == NULL || atomic_load(&d->pauses) >= PAUSES_MAX)
         return false;
@@ -150,10 +167,11 @@ static void end_call(struct lasting_file *f)
         d->idle.older->newer = &f->place;
         d->idle.older = &f->place;
     }
-    bool over = d->held > d->budget;
+    size_t budget = d->budget;
+    bool over = d->held > budget;
     pthread_mutex_unlock(&d->lock);
     if (over)
-        close_oldest(d, d->budget, 0);
+        close_oldest(d, budget, 0);
 }
 
 static int reopen(struct lasting_file *f)
@@ -508,6 +526,7 @@ struct disk *descriptors_new(struct disk *inner, size_t budget)
     *d = (struct budgeted_disk){.base.ops = &budgeted_ops,
                                 .inner = inner,
                                 .fence.disk = inner,
+                                .full_budget = budget,
                                 .budget = budget,
                                 .idle = {&d->idle, &d->idle}};
     pthread_mutex_init(&d->names, NULL);
@@ -537,7 +556,8 @@ void descriptors_close_idle(struct disk *disk)
     if (d == NULL)
         return;
     pthread_mutex_lock(&d->lock);
-    d->tick++;
+    if (++d->tick - d->scarce_at >= SCARCE_TICKS)
+        d->budget = d->full_budget;
     pthread_mutex_unlock(&d->lock);
     for (unsigned n = 0; n < CLOSES_A_TICK && close_oldest(d, 0, IDLE_TICKS); n++) {
     }

@@ -2,7 +2,8 @@
  *
  * A *budgeted disk* passes all calls on to another disk. A *lasting* file, such as a stream's last block or a
  * Raft log, has a descriptor only while it is in use: the disk closes the least recently used ones beyond the
- * budget, those that are idle, and one whenever a call fails with EMFILE. The next call opens the file again.
+ * budget, and those that are idle. The next call opens the file again. When a call fails with EMFILE, the
+ * budget falls to half of what is held, for a minute.
  *
  * A lasting file follows the renames and unlinks of its disk. If it has lost both its name and its
  * descriptor, writes are discarded, reads fail with ESTALE, and an fsync makes the loss of the name durable.

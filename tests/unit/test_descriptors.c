@@ -95,6 +95,36 @@ static void a_descriptor_yields_when_the_process_has_none_left(void)
     end(f);
 }
 
+static size_t held_after_writes(struct disk_file **files, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        CU_ASSERT_EQUAL(disk_pwrite(files[i], "b", 1, 0), 1);
+    return descriptors_held(disk);
+}
+
+static void a_shortage_leaves_descriptors_to_others_for_a_while(void)
+{
+    enum { FILES = 8 };
+    struct disk_file *files[FILES];
+    char path[16];
+    begin(FILES);
+    for (int i = 0; i < FILES; i++) {
+        snprintf(path, sizeof path, "/d/%d", i);
+        files[i] = create(path);
+    }
+    sim_disk_fail(sim, (struct sim_disk_rule){.ops = SIM_OP(SIM_OPEN), .times = 1, .error = -EMFILE});
+    CU_ASSERT(holds("/d/0", "a"));
+    CU_ASSERT_EQUAL(descriptors_held(disk), FILES / 2);
+    descriptors_close_idle(disk);
+    CU_ASSERT_EQUAL(held_after_writes(files, FILES), FILES / 2);
+    for (int i = 0; i < 60; i++)
+        descriptors_close_idle(disk);
+    CU_ASSERT_EQUAL(held_after_writes(files, FILES), FILES);
+    for (int i = 1; i < FILES; i++)
+        CU_ASSERT_EQUAL(disk_close(files[i]), 0);
+    end(files[0]);
+}
+
 static unsigned paused_ms;
 
 static void count_pause(unsigned ms)
@@ -122,6 +152,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_file_never_reaches_its_successor),
     UNIT_TEST(a_file_that_another_program_deleted_takes_no_write),
     UNIT_TEST(a_descriptor_yields_when_the_process_has_none_left),
+    UNIT_TEST(a_shortage_leaves_descriptors_to_others_for_a_while),
     UNIT_TEST(a_call_waits_for_a_descriptor_but_not_forever),
 };
 UNIT_MAIN("the budget of descriptors", tests)
