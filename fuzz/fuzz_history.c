@@ -20,8 +20,9 @@ static void on_log(void *ctx, int level, const char *line)
 static void on_number(void *ctx, int64_t value)
 {
 }
-static bool has_room(void *ctx)
+static bool has_room(void *ctx, bool replaces)
 {
+    (void)replaces;
     return true;
 }
 static enum js_error reserve(void *ctx, int64_t bytes)

@@ -58,6 +58,12 @@ bool memory_budget_admits(const struct memory_budget *b, int64_t bytes)
                                                            atomic_load(&b->parts[MEMORY_QUEUES]));
 }
 
+bool memory_budget_defers(const struct memory_budget *b, int64_t bytes)
+{
+    return b != NULL && atomic_load(&b->parts[MEMORY_OUTBOXES]) >= b->limit / 32 &&
+           atomic_load_explicit(&b->size, memory_order_relaxed) + bytes >= threshold(b, MEMORY_FULL);
+}
+
 int64_t memory_budget_excess(const struct memory_budget *b)
 {
     return b == NULL ? 0 : atomic_load(&b->size) - threshold(b, MEMORY_EXHAUSTED) + b->limit / MARGIN;

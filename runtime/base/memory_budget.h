@@ -10,6 +10,9 @@
  *     85 %   memory streams and atomic batches refuse messages; backlogs do not count toward this size
  *     90 %   the connection with the largest backlog is closed, and a stream with a backlog refuses publishes
  *
+ * A message that replaces another one in a memory stream is refused only at 90 %. A consumer's large message
+ * waits if it would take the size to 85 %.
+ *
  * Backlogs yield only while their part has 1/32 of the limit. Otherwise they are not the cause. From 85 % on,
  * consumers pause at a quarter of that, so that they never get their connection closed.
  *
@@ -96,6 +99,9 @@ static inline int64_t memory_budget_share(const struct memory_budget *b, int64_t
 }
 /* Returns true if the server may keep so many more bytes that it cannot give back. */
 bool memory_budget_admits(const struct memory_budget *, int64_t bytes);
+/* Returns true if a delivery of so many bytes should wait until outboxes have drained, although its own has
+ * no backlog. Without backlogs it returns false, so a message of any size is delivered in the end. */
+bool memory_budget_defers(const struct memory_budget *, int64_t bytes);
 /* Returns the bytes that must be freed to end MEMORY_EXHAUSTED with a margin. */
 int64_t memory_budget_excess(const struct memory_budget *);
 

@@ -98,7 +98,7 @@ static inline enum delivery_verdict judge(const struct delivery *d, struct clien
     const struct outbox *o = &to->conn.out;
     if (o->state != OUTBOX_OPEN || sub_closed(sub))
         return DELIVERY_NO;
-    if (o->stalls && from->patient)
+    if (from->patient && outbox_defers(o, message_size(m)))
         return DELIVERY_NOT_NOW;
     if (o->stalls && from->from == FROM_CLIENT && client_settings(to->host)->no_stall &&
         outbox_is_nearly_full(o))
@@ -129,7 +129,7 @@ static enum delivery_verdict client_take(struct delivery *d, struct origin *from
     struct outbox *o = &to->conn.out;
     outbox_lock(o);
     enum delivery_verdict verdict = judge(d, to, from, sub, m);
-    if (o->stalls && verdict != DELIVERY_NO)
+    if (verdict == DELIVERY_NOT_NOW || (o->stalls && verdict == DELIVERY_YES))
         note_stall(from, o);
     if (verdict != DELIVERY_YES) {
         outbox_unlock(o);

@@ -17,10 +17,10 @@
 #define NET_OUTBOX_H
 
 #include "base/latch.h"
+#include "base/memory_budget.h"
 
 #include <midge/slice.h>
 
-struct memory_budget;
 struct net_loop;
 
 /* Shared, immutable once published. Freed by the last body_drop, on any thread. */
@@ -117,6 +117,14 @@ uint8_t *outbox_grow(struct outbox *o, size_t n);
 static inline bool outbox_is_nearly_full(const struct outbox *o)
 {
     return o->pending > o->max_pending / 4 * 3;
+}
+
+/* Returns true if a sender that can retry should not append a message of n bytes now. The caller holds the
+ * lock. */
+static inline bool outbox_defers(const struct outbox *o, size_t n)
+{
+    enum { LARGE = 64 << 10 };
+    return o->stalls || (n >= LARGE && memory_budget_defers(o->memory, (int64_t)n));
 }
 
 /* Private: counts n appended bytes against the limits. */

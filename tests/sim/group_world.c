@@ -336,8 +336,9 @@ static void wake_at(void *ctx, int64_t at)
         group_touch(ctx);
 }
 
-static bool has_room(void *ctx)
+static bool has_room(void *ctx, bool replaces)
 {
+    (void)replaces;
     (void)ctx;
     return true;
 }

@@ -151,6 +151,55 @@ static void a_memory_stream_refuses_messages_until_there_is_room(void)
     close_limited();
 }
 
+/* Returns true if a publish to the subject is stored, and false if it is refused for lack of memory. */
+static bool is_stored(const char *subject, const char *headers)
+{
+    struct sim_client *c = rig_client(&rig, 0, false);
+    size_t len = strlen(headers) + sizeof "NATS/1.0\r\n\r\n" - 1;
+    sim_client_send(c, "HPUB %s _A.p %zu %zu\r\nNATS/1.0\r\n%s\r\nx\r\n", subject, len, len + 1, headers);
+    rig_run(&rig, RIG_SECOND / 2);
+    const char *reply = sim_client_sync(c);
+    CU_ASSERT_PTR_NOT_NULL(strstr(reply, "\"seq\""));
+    return strstr(reply, "10023") == NULL;
+}
+
+static void set_base(int64_t percent)
+{
+    base = budget.limit / 100 * percent;
+    rig_run(&rig, 2 * RIG_SECOND);
+}
+
+static void a_full_server_takes_messages_that_replace_others(void)
+{
+    static const struct {
+        const char *limit, *headers;
+        bool same_subject, other_subject;
+    } cases[] = {
+        {"\"max_msgs_per_subject\":1", "", true, false},
+        {"\"max_msgs_per_subject\":2", "", false, false},
+        {"\"max_msgs\":1", "", true, true},
+        {"\"max_msgs\":2", "", false, false},
+        {"\"max_bytes\":40", "", true, true},
+        {"\"max_bytes\":4000", "", false, false},
+        {"\"allow_rollup_hdrs\":true", "Nats-Rollup: sub\r\n", true, false},
+        {"\"allow_rollup_hdrs\":true", "Nats-Rollup: all\r\n", true, true},
+    };
+    char body[128];
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        open_limited();
+        snprintf(body, sizeof body, "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"storage\":\"memory\",%s}",
+                 cases[i].limit);
+        CU_ASSERT_FATAL(rig_expect(&rig, 0, "$JS.API.STREAM.CREATE.S", body, "did_create"));
+        CU_ASSERT(is_stored("s.0", ""));
+        set_base(87);
+        CU_ASSERT_EQUAL(is_stored("s.0", cases[i].headers), cases[i].same_subject);
+        CU_ASSERT_EQUAL(is_stored("s.1", cases[i].headers), cases[i].other_subject);
+        set_base(92);
+        CU_ASSERT(!is_stored("s.0", cases[i].headers));
+        close_limited();
+    }
+}
+
 /* Returns how many of so many messages an atomic batch takes before a reply has the error. */
 static unsigned stage(const char *id, unsigned count, const char *error)
 {
@@ -246,15 +295,41 @@ static void a_consumer_pauses_before_it_would_be_closed(void)
     close_limited();
 }
 
+static void large_deliveries_wait_for_room(void)
+{
+    enum { LARGE = 900000, WORKERS = 12 };
+    struct sim_client *workers[WORKERS];
+    open_limited();
+    create_stream("memory");
+    struct sim_client *c = rig_client(&rig, 0, false);
+    sim_client_send(c, "PUB s.0 %d\r\n%0*d\r\n", LARGE, LARGE, 0);
+    sim_client_sync(c);
+    set_base(50);
+    for (unsigned i = 0; i < WORKERS; i++) {
+        create_consumer(i);
+        workers[i] = subscriber("to", i);
+        sim_client_send(workers[i], "PUB $JS.API.CONSUMER.MSG.NEXT.S.C%u to.%u 1\r\n1\r\n", i, i);
+    }
+    rig_run(&rig, RIG_SECOND);
+    CU_ASSERT_EQUAL_FATAL(budget.closed, 0);
+    for (unsigned i = 0; i < WORKERS; i++)
+        sim_client_pause(workers[i], false);
+    for (unsigned i = 0; i < WORKERS; i++)
+        CU_ASSERT_EQUAL(read_all(workers[i], "MSG s.0"), 1);
+    close_limited();
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(the_largest_backlogs_are_closed),
     UNIT_TEST(a_backlog_that_is_not_the_cause_stays),
     UNIT_TEST(consumers_pause_and_lose_nothing),
     UNIT_TEST(a_memory_stream_refuses_messages_until_there_is_room),
+    UNIT_TEST(a_full_server_takes_messages_that_replace_others),
     UNIT_TEST(open_batches_keep_to_the_memory_limit),
     UNIT_TEST(open_batches_share_the_quota_of_their_account),
     UNIT_TEST(idle_replicas_hold_no_descriptor),
     UNIT_TEST(many_new_mirrors_keep_to_the_memory_limit),
     UNIT_TEST(a_consumer_pauses_before_it_would_be_closed),
+    UNIT_TEST(large_deliveries_wait_for_room),
 };
 UNIT_MAIN("budgets of memory and descriptors", tests)

@@ -178,8 +178,9 @@ static inline void rig_wake_at(void *ctx, int64_t at)
     ((struct stream_rig *)ctx)->wake_at = at;
 }
 
-static inline bool rig_has_room(void *ctx)
+static inline bool rig_has_room(void *ctx, bool replaces)
 {
+    (void)replaces;
     return !((struct stream_rig *)ctx)->full;
 }
 

@@ -159,8 +159,9 @@ static void on_help(void *ctx)
 {
     storage_run(((struct world *)ctx)->storage);
 }
-static bool has_room(void *ctx)
+static bool has_room(void *ctx, bool replaces)
 {
+    (void)replaces;
     (void)ctx;
     return true;
 }

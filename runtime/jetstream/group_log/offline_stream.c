@@ -49,8 +49,9 @@ static void ignore_trouble(void *ctx, enum stream_group_trouble trouble, const c
     (void)ctx, (void)trouble, (void)why;
 }
 
-static bool has_room(void *ctx)
+static bool has_room(void *ctx, bool replaces)
 {
+    (void)replaces;
     (void)ctx;
     return true;
 }

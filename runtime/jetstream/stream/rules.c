@@ -257,10 +257,32 @@ static enum verdict check_disk_room(struct incoming *d)
     return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_NO_SPACE));
 }
 
+/* Returns true if the stream is in memory, and storing the message removes another one. A full server must
+ * take such messages, or a client could not even delete a key. */
+static bool replaces_in_memory(const struct incoming *d)
+{
+    const struct stream_config *c = &d->s->config;
+    struct store_state st;
+    struct store_subject_state on = {0};
+    if (c->storage != STORE_MEMORY)
+        return false;
+    store_state(d->s->store, &st);
+    store_subject_state(d->s->store, d->subject, &on);
+    enum rollup rollup = stream_policy_of(c).rollups ? rollup_requested(d) : ROLLUP_NONE;
+    if ((rollup == ROLLUP_ALL && st.msgs > 0) || (rollup == ROLLUP_SUBJECT && on.msgs > 0) ||
+        (c->max_msgs_per_subject > 0 && on.msgs >= (uint64_t)c->max_msgs_per_subject))
+        return true;
+    uint64_t bytes = st.bytes + message_size(c->storage, d->subject, d->hdr, d->data);
+    return c->discard == STORE_DISCARD_OLD && ((c->max_msgs > 0 && st.msgs >= (uint64_t)c->max_msgs) ||
+                                               (c->max_bytes > 0 && bytes > (uint64_t)c->max_bytes));
+}
+
 enum verdict rule_server_room(struct incoming *d)
 {
     const struct stream_quota *q = &d->s->options.quota;
-    return q->server_has_room(q->ctx) ? check_disk_room(d) : refuse(d, JS_ERR_INSUFFICIENT_RESOURCES);
+    bool has_room =
+        q->server_has_room(q->ctx, false) || (replaces_in_memory(d) && q->server_has_room(q->ctx, true));
+    return has_room ? check_disk_room(d) : refuse(d, JS_ERR_INSUFFICIENT_RESOURCES);
 }
 
 enum verdict rule_ttl(struct incoming *d)

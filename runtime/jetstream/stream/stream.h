@@ -94,8 +94,9 @@ struct stream_sink {
  * must not block. Bytes are those of one replica, as the store counts them. All functions are required. */
 struct stream_quota {
     void *ctx;
-    /* Returns false if the server's storage of this kind is full (error 10023). */
-    bool (*server_has_room)(void *ctx);
+    /* Returns false if the server's storage of this kind is full (error 10023). A message that `replaces`
+     * a stored one may use a margin of the memory limit. */
+    bool (*server_has_room)(void *ctx, bool replaces);
     /* Reserves bytes in the account's quota and returns JS_OK. Otherwise it reserves nothing and returns
      * JS_ERR_ACCOUNT_RESOURCES_EXCEEDED or JS_ERR_NO_LIMITS. */
     enum js_error (*reserve)(void *ctx, int64_t bytes);

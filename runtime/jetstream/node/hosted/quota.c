@@ -40,15 +40,16 @@ static int64_t mqtt_overdraft(const struct hosted_stream *h, int64_t limit, int6
     return strcmp(h->name, "$MQTT_rmsgs") == 0 ? most / 2 : 0;
 }
 
-static bool server_has_room(void *ctx)
+static bool server_has_room(void *ctx, bool replaces)
 {
     struct hosted_stream *h = ctx;
     struct js_node *n = h->shard->node;
     bool memory = in_memory(h);
     int64_t limit = atomic_load_explicit(memory ? &n->max_memory : &n->max_storage, memory_order_relaxed);
     int64_t used = atomic_load_explicit(memory ? &n->memory : &n->storage, memory_order_relaxed);
+    bool in_margin = replaces && memory_budget_pressure(n->options.env->memory) < MEMORY_EXHAUSTED;
     if (limit < 0 || used < limit || (!memory && used - tier_service_cached(n->options.tier) < limit))
-        return (!memory || fits_in_memory(h, 0)) && hosted_queues_admit(h);
+        return (!memory || in_margin || fits_in_memory(h, 0)) && hosted_queues_admit(h);
     if (used - limit < mqtt_overdraft(h, limit, SERVER_OVERDRAFT))
         return true;
     if (may_log(h, &n->limit_logged))
