@@ -160,15 +160,18 @@ void claim_key(const struct tier_claim *c, const char *suffix, char out[BUCKET_K
     snprintf(out, BUCKET_KEY_MAX, "%s/%016" PRIx64 "%s", c->prefix, c->owner, suffix);
 }
 
-bool claim_is_undisputed(struct tier_service *s, const struct tier_claim *c, struct bucket_error *e)
+bool claim_find_dispute(struct tier_service *s, const struct tier_claim *c, bool *found,
+                        struct bucket_error *e)
 {
     char key[BUCKET_KEY_MAX];
-    bool found;
     claim_key(c, CLAIM_DISPUTED, key);
-    return service_find(s, key, &found, e) &&
-           (!found ||
-            bucket_fail(e, "another copy of the stream has run at the same time; stop the wrong one, and "
-                           "run `midge tier take-over` for the right one"));
+    return service_find(s, key, found, e);
+}
+
+bool claim_is_undisputed(struct tier_service *s, const struct tier_claim *c, struct bucket_error *e)
+{
+    bool found;
+    return claim_find_dispute(s, c, &found, e) && (!found || bucket_fail(e, CLAIM_DISPUTE_TEXT));
 }
 
 /* A claim looks only at the next number, so the lower ones must have no gap. */

@@ -17,11 +17,14 @@
 
 #include "tier/manifest.h"
 
-#define CLAIM_NEXT           ".next"
-#define CLAIM_DELETED        ".deleted"
-#define CLAIM_DISPUTED       ".disputed"
-#define CLAIM_DELETING       ".deleting"
-#define CLAIM_REMEDY         "if no other server has the stream, run `midge tier take-over`"
+#define CLAIM_NEXT     ".next"
+#define CLAIM_DELETED  ".deleted"
+#define CLAIM_DISPUTED ".disputed"
+#define CLAIM_DELETING ".deleting"
+#define CLAIM_REMEDY   "if no other server has the stream, run `midge tier take-over`"
+#define CLAIM_DISPUTE_TEXT                                                                          \
+    "another copy of the stream has run at the same time; stop the wrong one, and run `midge tier " \
+    "take-over` for the right one"
 #define TIER_INSPECTING_TEXT "checks its segments for a take-over"
 /* An owner's marker without a token, as release 0.3.0 and `recover --replace` write it. */
 #define CLAIM_ANONYMOUS "recovered\n"
@@ -55,6 +58,8 @@ enum claim_verdict claim_prove(struct tier_service *, struct tier_claim *, struc
 /* Makes a checkpoint that has been put the successor of a proven tip. */
 enum claim_verdict claim_link(struct tier_service *, const struct tier_claim *, struct tier_object checkpoint,
                               struct bucket_error *);
+/* Sets whether another copy has disputed the claim. */
+bool claim_find_dispute(struct tier_service *, const struct tier_claim *, bool *found, struct bucket_error *);
 /* Returns true if no other copy has disputed the claim. */
 bool claim_is_undisputed(struct tier_service *, const struct tier_claim *, struct bucket_error *);
 /* Writes the key TOKEN.suffix. */

@@ -75,12 +75,32 @@ static enum store_rc append_frame(struct disk *disk, const char *path, slice fra
     return files_rc(rc);
 }
 
+/* A manifest without tier.place would be a copy, and tier.place without tier.db a loss. So the first save
+ * begins with an empty manifest. */
+static enum store_rc ensure_file(struct tier *t, const char *path)
+{
+    struct env *env = t->service->env;
+    struct byte_buf plain = {0}, frame = {0};
+    enum store_rc rc = tier_file_find(env->disk, t->options.host.dir, TIER_FILE);
+    if (rc != STORE_NOT_FOUND) /* An earlier call may have failed after its rename. */
+        return rc == STORE_OK ? files_rc(disk_sync_dir(env->disk, t->options.host.dir)) : rc;
+    manifest_encode(&(struct manifest){0}, &plain);
+    tier_frame_write(&t->service->keys, env, buf_view(&plain), &frame);
+    rc = plain.failed || frame.failed ? STORE_NO_MEMORY
+                                      : files_write(env->disk, path, buf_view(&frame), t->options.host.dir);
+    buf_free(&plain);
+    buf_free(&frame);
+    return rc;
+}
+
 /* A new stream's directory is durable only in the journal, which would create it again without this file. */
 static enum store_rc write_whole(struct tier *t, const char *path, slice frame, bool records_place)
 {
     struct disk *disk = t->service->env->disk;
     enum store_rc rc = t->saving.has_directory ? STORE_OK : files_make_dirs(disk, t->options.host.dir, true);
     t->saving.has_directory = rc == STORE_OK;
+    if (rc == STORE_OK && records_place)
+        rc = ensure_file(t, path);
     if (rc == STORE_OK && records_place)
         rc = place_record(t->service, t->options.host.dir);
     return rc == STORE_OK ? files_write(disk, path, frame, t->options.host.dir) : rc;

@@ -5,6 +5,7 @@
 #define AUDIT_PAUSE   (100 * TIER_MS) /* after a refusal */
 #define AUDIT_SOONEST (60 * TIER_SECOND)
 #define AUDIT_LATEST  (3600 * TIER_SECOND)
+#define KEEPS_ALL     "keeps all objects in its tier, because " CLAIM_DISPUTE_TEXT
 
 struct audit {
     struct tier_job job;
@@ -13,6 +14,7 @@ struct audit {
     struct tier_object checkpoint, pending;
     enum claim_verdict verdict;
     bool is_marked; /* a copy has deleted the stream */
+    bool is_disputed;
     /* For a skip. */
     struct tier_object segment;
     struct segment_part index;
@@ -35,9 +37,9 @@ const char *tier_standing_problem(const struct tier *t)
         return "has a read-only tier, because another copy has written a newer checkpoint; stop the wrong "
                "one, and "
                "run `midge tier take-over` for the right one";
-    return tier_is_writer(t)
-               ? NULL
-               : "has a read-only tier, because its files are a copy from another store; " CLAIM_REMEDY;
+    if (!tier_is_writer(t))
+        return "has a read-only tier, because its files are a copy from another store; " CLAIM_REMEDY;
+    return t->leading.is_disputed ? KEEPS_ALL : NULL;
 }
 
 struct tier_claim tier_claim(const struct tier *t)
@@ -104,7 +106,7 @@ static bool prove(struct tier_job *job)
     char key[BUCKET_KEY_MAX];
     a->verdict = claim_prove(s, &a->claim, &job->error);
     tier_marker_key(a->claim.prefix, a->claim.tip, CLAIM_DELETED, key);
-    return a->verdict == CLAIM_HOLDS &&
+    return a->verdict == CLAIM_HOLDS && claim_find_dispute(s, &a->claim, &a->is_disputed, &job->error) &&
            (a->claim.tip.version == 0 || service_find(s, key, &a->is_marked, &job->error));
 }
 
@@ -126,6 +128,11 @@ static void proved(struct tier_job *job)
     l->disputes = l->was_proven && a.verdict == CLAIM_OVERTAKEN;
     l->was_proven |= a.job.ok;
     l->revives |= a.is_marked;
+    if (a.job.ok && a.claim.owner == t->manifest.owner) {
+        if (a.is_disputed && !l->is_disputed)
+            tier_log(t, 2, KEEPS_ALL);
+        l->is_disputed = a.is_disputed;
+    }
     tier_note(t, TIER_CLAIMING, a.job.ok ? NULL : a.job.error.text);
     if (a.job.ok)
         l->audit_at = t->view.now +

@@ -5,6 +5,7 @@
 #include "base/crc32c.h"
 #include "store/files.h"
 #include "store/keyring.h"
+#include "tier/place.h"
 #include "tier/record.h"
 
 #define MAGIC    SLICE_LIT("MTR1")
@@ -134,6 +135,13 @@ enum store_rc tier_file_decode(const struct store_keys *keys, slice bytes, struc
     return rc == STORE_EOF && is_torn_end(bytes) ? STORE_OK : as_damage(rc);
 }
 
+enum store_rc tier_file_find(struct disk *disk, const char *dir, const char *name)
+{
+    char path[DISK_PATH_MAX];
+    struct disk_stat st;
+    return files_path(path, dir, name) ? files_rc(disk_stat(disk, path, &st)) : STORE_INVALID;
+}
+
 enum store_rc tier_file_read(struct disk *disk, const struct store_keys *keys, const char *dir,
                              struct manifest *m, bool *outdated)
 {
@@ -143,6 +151,8 @@ enum store_rc tier_file_read(struct disk *disk, const struct store_keys *keys, c
         files_path(path, dir, TIER_FILE) ? files_read(disk, path, FILE_MAX, &bytes) : STORE_INVALID;
     if (rc == STORE_OK)
         rc = tier_file_decode(keys, buf_view(&bytes), m, outdated);
+    else if (rc == STORE_NOT_FOUND && (rc = tier_file_find(disk, dir, TIER_PLACE_FILE)) == STORE_OK)
+        rc = STORE_CORRUPT;
     buf_free(&bytes);
     return rc;
 }

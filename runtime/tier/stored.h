@@ -26,7 +26,10 @@ void tier_frame_write(const struct store_keys *, struct env *, slice plain, stru
  * is ignored. Sets *outdated if the file should be written again, because it has records or another key.
  * Returns STORE_CORRUPT for damage, and STORE_NO_KEY or STORE_WRONG_KEY. */
 enum store_rc tier_file_decode(const struct store_keys *, slice bytes, struct manifest *, bool *outdated);
-/* Reads and decodes the tier.db of a directory, and blocks. Returns STORE_NOT_FOUND if there is none. */
+/* Returns STORE_OK if the directory has a file of that name, STORE_NOT_FOUND, or an error. It blocks. */
+enum store_rc tier_file_find(struct disk *, const char *dir, const char *name);
+/* Reads and decodes the tier.db of a directory, and blocks. Returns STORE_NOT_FOUND if there has never been
+ * one. A tier.db precedes tier.place (place.h), so that file alone gives STORE_CORRUPT. */
 enum store_rc tier_file_read(struct disk *, const struct store_keys *, const char *dir, struct manifest *,
                              bool *outdated);
 

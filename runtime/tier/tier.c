@@ -248,10 +248,9 @@ void tier_observe(struct tier *t)
 
 bool tier_is_stored(const struct tier_host *host)
 {
-    char path[DISK_PATH_MAX];
-    struct disk_stat st;
-    return files_path(path, host->dir, TIER_FILE) &&
-           disk_stat(host->service->env->disk, path, &st) != -ENOENT;
+    struct disk *disk = host->service->env->disk;
+    return tier_file_find(disk, host->dir, TIER_FILE) != STORE_NOT_FOUND ||
+           tier_file_find(disk, host->dir, TIER_PLACE_FILE) != STORE_NOT_FOUND;
 }
 
 static slice copy_text(char **to, slice text)
@@ -295,7 +294,10 @@ enum store_rc tier_open(const struct tier_options *o, struct tier **out)
         return STORE_NO_MEMORY;
     enum store_rc rc = tier_load(t);
     if (rc != STORE_OK)
-        tier_log(t, 3, "cannot read \"%s/" TIER_FILE "\": %s", o->host.dir, tier_stored_error(rc));
+        tier_log(t, 3, "cannot read \"%s/" TIER_FILE "\": %s", o->host.dir,
+                 tier_file_find(t->service->env->disk, o->host.dir, TIER_FILE) == STORE_NOT_FOUND
+                     ? "it is missing"
+                     : tier_stored_error(rc));
     bool has_history = t->manifest.version > 0 || rc == STORE_CORRUPT;
     if (rc == STORE_CORRUPT && o->replicated) { /* The Raft snapshot and log have the same manifest. */
         tier_observe(t);

@@ -109,8 +109,8 @@ struct tier_leading {
     int64_t keep_at, keep_large_at;
     /* standing.c */
     bool proven, was_proven, refused; /* by the last audit, by any, and the opposite of the first */
-    bool disputes;
-    bool revives; /* a new checkpoint has to cancel the deletion by a copy */
+    bool disputes, is_disputed;       /* another copy has overtaken this one, or the reverse */
+    bool revives;                     /* a new checkpoint has to cancel the deletion by a copy */
     int64_t audit_at;
     int64_t seizing_since;     /* while a take-over inspects the segments; otherwise 0 */
     struct tier_object parent; /* as in tier_claim */

@@ -291,6 +291,8 @@ const char *tree_tier_problem(struct tree *t, const struct tree_stream *s)
     bool outdated;
     enum store_rc rc = tier_file_read(t->disk, &keys, s->dir, &m, &outdated);
     manifest_free(&m);
+    if (rc == STORE_CORRUPT && tier_file_find(t->disk, s->dir, TIER_FILE) == STORE_NOT_FOUND)
+        return "it is missing";
     return rc == STORE_OK || rc == STORE_NOT_FOUND ? NULL : tier_stored_error(rc);
 }
 

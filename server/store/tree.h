@@ -67,7 +67,7 @@ bool tree_read_meta(struct tree *, const struct tree_stream *, struct opened *, 
 bool tree_open_stream(struct tree *, const struct tree_stream *, struct opened *, tree_log_fn, void *log_ctx,
                       char why[1200]);
 void opened_close(struct opened *);
-/* Returns why the stream's tier.db cannot be read, or NULL if it is intact or absent. */
+/* Returns why the stream's tier.db cannot be read, or NULL if it is intact or there has been none. */
 const char *tree_tier_problem(struct tree *, const struct tree_stream *);
 
 /* A consumer of a stream. */

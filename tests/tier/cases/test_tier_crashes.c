@@ -16,6 +16,41 @@ static void a_damaged_manifest_is_replaced_or_named(void)
     }
 }
 
+/* A recall has ended the tier in the configuration, but the bucket still has the only copy. */
+static void a_deleted_manifest_is_replaced_or_named(void)
+{
+    for (unsigned i = 0; i < 3; i++) {
+        bool replicated = i == 0, recalls = i == 2;
+        open_with(replicated ? 3 : 1, TIER, replicated ? TIERED ",\"num_replicas\":3" : TIERED);
+        struct disk *disk = sim_disk_base(sim_server_disk(r->servers[0]));
+        evict(1, 20, 2);
+        bucket->faults.down = recalls;
+        NEED(!recalls || rig_expect(r, 0, UPDATE, STREAM "\"num_replicas\":1}", "\"config\""));
+        rig_stop(r, 0);
+        NEED(disk_unlink(disk, RIG_STREAM_DIR "/tier.db") == 0);
+        rig_start(r, 0);
+        CU_ASSERT_TRUE(replicated ? rig_await_copy(r, 0, 20) && rig_lead(r, 0) && has_first(0)
+                                  : rig_await_monitor(r, 0, "HEALTHZ", "could not be recovered"));
+        rig_close(r);
+    }
+}
+
+static void a_crash_in_the_first_save_is_no_loss_of_the_manifest(void)
+{
+    for (unsigned call = 1; call <= 40; call++) {
+        open_with(1, TIER, TIERED);
+        NEED(rig_publish(r, 0, 1, 1, 1, 100));
+        struct sim_disk *disk = sim_server_disk(r->servers[0]);
+        sim_disk_cut_at(disk, call);
+        rig_run(r, 3 * RIG_SECOND);
+        sim_disk_cut_at(disk, 0);
+        restart(0, SIM_END_POWER);
+        CU_ASSERT_TRUE(has_first(0));
+        evict(2, 3, 1);
+        rig_close(r);
+    }
+}
+
 static void the_tier_serves_what_a_disk_has_lost(void)
 {
     open_with(1, TIER, "\"metadata\":{\"midge.tier.upload_interval\":\"200ms\"}");
@@ -153,6 +188,8 @@ static void a_crash_brings_back_no_uploaded_message_that_a_limit_has_removed(voi
 static const struct unit_test tests[] = {
     UNIT_TEST(a_crash_brings_back_no_uploaded_message_that_a_limit_has_removed),
     UNIT_TEST(a_damaged_manifest_is_replaced_or_named),
+    UNIT_TEST(a_deleted_manifest_is_replaced_or_named),
+    UNIT_TEST(a_crash_in_the_first_save_is_no_loss_of_the_manifest),
     UNIT_TEST(the_tier_serves_what_a_disk_has_lost),
     UNIT_TEST(a_rollup_that_fails_removes_nothing),
     UNIT_TEST(limits_hold_after_a_recall_that_was_not_saved),

@@ -177,6 +177,29 @@ static void two_running_clones_keep_everything_until_a_take_over(void)
     }
 }
 
+/* The clone has finished its deletions. It sees the dispute at its next one, or at its audit. */
+static void both_clones_report_each_other(void)
+{
+    for (unsigned idle = 0; idle < 2; idle++) {
+        open_with(1, "tier { url: \"file:///tier\", deletion_grace: \"24h\" }", TIERED);
+        evict(1, 5, 1);
+        wait_minutes(15);
+        rig_grow(r);
+        copy_server();
+        start_clone();
+        NEED(rig_await(r, 1, "s.0", "of the clone", "\"seq\":6}"));
+        wait_minutes(15);
+        NEED(strstr(rig_monitor(r, 1, "HEALTHZ"), "copy") == NULL && rig_publish(r, 0, 6, 7, 1, 100));
+        CU_ASSERT_TRUE(rig_await_monitor(r, 0, "HEALTHZ", "another copy"));
+        wait_minutes(idle ? 61 : 1);
+        NEED(idle || rig_publish(r, 1, 7, 8, 1, 100));
+        CU_ASSERT_TRUE(rig_await_monitor(r, 1, "HEALTHZ", "at the same time"));
+        NEED(rig_expect(r, 1, UPDATE, WITH("take_over\":\"1\""), "\"config\""));
+        CU_ASSERT_TRUE(rig_await_monitor(r, 1, "HEALTHZ", "\"status_code\":200}"));
+        rig_close(r);
+    }
+}
+
 static void a_rehearsed_recovery_spares_the_original(void)
 {
     open_two();
@@ -341,6 +364,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(an_old_copy_neither_writes_nor_deletes),
     UNIT_TEST(a_copy_spares_the_running_original),
     UNIT_TEST(two_running_clones_keep_everything_until_a_take_over),
+    UNIT_TEST(both_clones_report_each_other),
     UNIT_TEST(a_rehearsed_recovery_spares_the_original),
     UNIT_TEST(a_copy_spares_the_stopped_original),
     UNIT_TEST(the_operator_accepts_streams_that_have_moved),
