@@ -134,17 +134,18 @@ static void count(struct tally *t, bool member, bool empty)
 }
 
 /* Empty votes count like others during a rescue, and for the chosen first leader in the first term: nobody
- * can have led before. */
+ * can have led before, unless the voter knows that it has lost a log. */
 static struct tally tally(const struct raft *r)
 {
     struct tally t = {.members = r->double_votes};
-    bool empty_counts = (r->rescue_until != RAFT_NEVER && r->log.last > 0) || is_founding(r) ||
-                        RAFT_BUG(RAFT_BUG_EMPTY_VOTES_COUNT);
+    bool empty_counts =
+        (r->rescue_until != RAFT_NEVER && r->log.last > 0) || RAFT_BUG(RAFT_BUG_EMPTY_VOTES_COUNT);
     count(&t, raft_is_member(r, r->cfg.id), own_vote_empty(r));
     for (size_t i = 0; i < r->peer_count; i++) {
         const struct raft_peer *p = &r->peers[i];
         if (p->voted)
-            count(&t, raft_is_member(r, p->id), p->empty && !empty_counts);
+            count(&t, raft_is_member(r, p->id),
+                  p->empty && !empty_counts && (!is_founding(r) || p->lost_copy));
     }
     return t;
 }
@@ -160,6 +161,29 @@ static bool wins_booting(struct raft *r, const struct tally *t)
             raft_roster_voted(r));
 }
 
+/* Returns whether a quorum may have committed entries that this candidate lacks, although all its members
+ * have voted for it:
+ *
+ *  - It has no log, and a quorum has lost theirs. Only an operator may give those up.
+ *  - It knows two members. The other one may have added a third, committed entries with that, and lost its
+ *    log. So each other server of that voter's assignment has to vote or abstain. In a larger group, any
+ *    such quorum has another member that this candidate knows. */
+static bool may_lack_commits(const struct raft *r)
+{
+    uint32_t lost = 0, others = 0, replied = 0;
+    for (size_t i = 0; i < r->peer_count; i++) {
+        const struct raft_peer *p = &r->peers[i];
+        if (!raft_is_member(r, p->id)) {
+            replied += p->voted || p->abstains;
+        } else if (p->voted && p->empty) {
+            lost += p->lost_copy;
+            others = p->others;
+        }
+    }
+    return (r->log.last == 0 && lost >= r->quorum && !r->cfg.assignment.may_begin_again) ||
+           (raft_members_now(&r->members)->count == 2 && replied < others);
+}
+
 /* "If votes received from majority of servers: become leader." Votes of members that may have forgotten
  * something ("empty") do not make a majority; all members together do. */
 void raft_count_votes(struct raft *r)
@@ -168,7 +192,8 @@ void raft_count_votes(struct raft *r)
         return;
     struct tally t = tally(r);
     bool all = t.members + t.empty_members >= raft_members_now(&r->members)->size && raft_roster_voted(r);
-    bool won = raft_boot(r) > 0 ? wins_booting(r, &t) : t.members >= r->quorum || all;
+    bool won =
+        raft_boot(r) > 0 ? wins_booting(r, &t) : t.members >= r->quorum || (all && !may_lack_commits(r));
     if (won)
         raft_become_leader(r);
 }

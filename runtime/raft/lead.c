@@ -173,6 +173,10 @@ void raft_try_commit(struct raft *r)
     }
     if (n <= r->commit)
         return;
+    /* A third member counts only when its log says that it is one. Until then it abstains in elections. */
+    const struct raft_membership *now = raft_members_now(&r->members);
+    if (known == 3 && now->change && n < now->index)
+        return;
     if (raft_map_term(&r->log, n) != r->term && !RAFT_BUG(RAFT_BUG_COMMIT_OLD_TERM))
         return;
     raft_commit_to(r, n);

@@ -19,6 +19,7 @@ static struct raft_node_config config_of(const struct raft_node *closed, const s
     c.raft.seed = seed;
     c.raft.observer = s->observer;
     c.raft.learner = s->learner;
+    c.raft.assignment = *raft_get_assignment(closed->raft);
     c.raft.initializing = c.raft.initializing && s->pindex == 0 && s->learner == closed->config.raft.learner;
     c.raft.preferred = false;
     return c;

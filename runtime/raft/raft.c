@@ -292,6 +292,9 @@ static enum raft_rc dispatch(struct raft *r, const struct raft_event *e, struct 
         else
             raft_learner_ends(r);
         return RAFT_OK;
+    case RAFT_EV_ASSIGNMENT:
+        r->cfg.assignment = *e->assignment;
+        return RAFT_OK;
     case RAFT_EV_RESOURCES:
         r->no_resources = e->on;
         return RAFT_OK;
@@ -338,6 +341,8 @@ static void record_setting(struct raft *r, const struct raft_event *e)
         r->observer = e->on;
     else if (e->type == RAFT_EV_LEARNER)
         r->learner = e->on;
+    else if (e->type == RAFT_EV_ASSIGNMENT)
+        r->cfg.assignment = *e->assignment;
 }
 
 enum raft_rc raft_step(struct raft *r, const struct raft_event *e, struct raft_update *u)
@@ -362,6 +367,11 @@ enum raft_rc raft_step(struct raft *r, const struct raft_event *e, struct raft_u
 }
 
 /* ---- queries ---- */
+
+const struct raft_assignment *raft_get_assignment(const struct raft *r)
+{
+    return &r->cfg.assignment;
+}
 
 uint64_t raft_term_at(const struct raft *r, uint64_t index)
 {

@@ -60,6 +60,8 @@
 #define RAFT_PEERS_MAX         1024u /* members of a group */
 #define RAFT_HELD_MAX          65536u /* messages that wait for the disk; more are dropped (the peer asks again) */
 #define RAFT_WRITTEN_MAX       128u /* uncommitted indexes above which there is no RAFT_NOTE_WRITTEN */
+#define RAFT_ASSIGNED_MAX      10u  /* servers of a stream or consumer, also during a move */
+#define RAFT_OTHERS_MAX        7u
 #define RAFT_INBOX_LEN         8
 #define RAFT_APPEND_MAX        ((32u << 20) - 64) /* bytes of an append entry: a record of the log has 32 MiB */
 #define RAFT_DATA_MAX          (31u << 20) /* bytes of an entry: with a batch before it it still fits */
@@ -173,6 +175,10 @@ struct raft_vote_response {
     bool granted, empty;
     bool bounded; /* of an empty vote: the voter has followed no leader after the candidate's last term */
     bool cleared; /* from a leader: no vote that the requester cast before its start can elect anybody */
+    /* These three come from the voter's raft_assignment, and from its log. */
+    bool lost_copy; /* of an empty vote: the voter has lost a log, and has none now */
+    uint8_t others; /* of an empty vote: the servers besides it and the candidate; at most RAFT_OTHERS_MAX */
+    bool abstains;  /* of a refusal: the voter's log does not make it a member */
 };
 struct raft_append_response {
     uint64_t term, index;
@@ -210,6 +216,15 @@ struct raft_peers {
     const raft_id *ids;
 };
 
+/* What the upper layer knows of a managed group, although this member's disk may be empty. It only decides
+ * whether empty votes elect a leader (campaign.c). Zeroes restrict nothing. */
+struct raft_assignment {
+    raft_id servers[RAFT_ASSIGNED_MAX]; /* the members, and those that may have been added; the rest is 0 */
+    bool incomplete;                    /* there may be any others */
+    bool lost_copy;                     /* this server has had a log on another volume */
+    bool may_begin_again;               /* an operator has given such logs up */
+};
+
 /* ---- events ---- */
 
 enum raft_event_type {
@@ -234,6 +249,7 @@ enum raft_event_type {
     RAFT_EV_SNAPSHOT_UNREADABLE, /* our own snapshot cannot be read */
     RAFT_EV_OBSERVER,            /* on */
     RAFT_EV_LEARNER,             /* on */
+    RAFT_EV_ASSIGNMENT,          /* assignment: replaces raft_config.assignment */
     RAFT_EV_RESOURCES,           /* on: the store's limits are exceeded */
     RAFT_EV_RECEIPTS,            /* on: replaces raft_config.sends_receipts */
     RAFT_EV_HEARTBEAT,           /* the upper layer wants one sent */
@@ -258,6 +274,7 @@ struct raft_event {
     const struct raft_entry *entries;
     size_t count;
     struct raft_peers peers;
+    const struct raft_assignment *assignment;
 };
 
 /* ---- effects ---- */
@@ -342,6 +359,7 @@ struct raft_config {
     /* 0, or under a memory limit the bytes that replace RAFT_CATCHUP_WINDOW. A follower then reports only
      * durable progress, because it keeps the rest in memory. */
     int64_t catchup_window;
+    struct raft_assignment assignment;
 };
 
 /* What the disk held. */
@@ -400,6 +418,7 @@ struct raft_status {
     struct raft_peers peers;
 };
 void raft_get_status(const struct raft *r, struct raft_status *out);
+const struct raft_assignment *raft_get_assignment(const struct raft *r);
 /* Returns true while a message or a decision waits for RAFT_EV_DURABLE. */
 bool raft_is_holding(const struct raft *r);
 

@@ -55,15 +55,17 @@ struct raft_stream {
 
 struct raft_peer {
     raft_id id;
-    int64_t heard;     /* 0: never */
-    uint64_t match;    /* leader: our entries up to it are in its log, synced */
-    uint64_t written;  /* leader: the index of its last receipt in this term */
-    uint64_t reported; /* leader: the last index that it told */
-    uint64_t mark;     /* leader: what it must reach to be caught up */
-    bool told;         /* leader: the upper layer knows of this non-member */
-    bool waits;        /* leader: to become a member when the change under way is done */
-    bool voted, empty; /* candidate: its vote for us in this term */
-    bool answered;     /* doubt.c: has told its term since we started */
+    int64_t heard;            /* 0: never */
+    uint64_t match;           /* leader: our entries up to it are in its log, synced */
+    uint64_t written;         /* leader: the index of its last receipt in this term */
+    uint64_t reported;        /* leader: the last index that it told */
+    uint64_t mark;            /* leader: what it must reach to be caught up */
+    bool told;                /* leader: the upper layer knows of this non-member */
+    bool waits;               /* leader: to become a member when the change under way is done */
+    bool voted, empty;        /* candidate: its vote for us in this term */
+    bool lost_copy, abstains; /* candidate: likewise, as in raft_vote_response */
+    uint8_t others;
+    bool answered; /* doubt.c: has told its term since we started */
     struct raft_stream stream;
     struct ack_window window; /* leader: of its catch-ups */
     /* Leader: the inbox of the process that has asked us to clear its vote, and the first index that we

@@ -22,6 +22,22 @@ static bool asks_again(const struct raft *r, const struct raft_vote_request *q, 
     return r->vote == q->candidate && raft_addr_eq(reply, r->voted_to);
 }
 
+/* Counts the assigned servers besides this one and the candidate. */
+static uint8_t count_others(const struct raft *r, raft_id candidate)
+{
+    const struct raft_assignment *a = &r->cfg.assignment;
+    unsigned n = 0;
+    for (size_t i = 0; i < RAFT_ASSIGNED_MAX; i++)
+        n += a->servers[i] != 0 && a->servers[i] != r->cfg.id && a->servers[i] != candidate;
+    return (uint8_t)(a->incomplete || n > RAFT_OTHERS_MAX ? RAFT_OTHERS_MAX : n);
+}
+
+/* No commit has counted a server that lacks the entry which adds it; see raft_try_commit. */
+static bool abstains(const struct raft *r)
+{
+    return r->cfg.managed && !raft_is_member(r, r->cfg.id) && !raft_behind_promise(r);
+}
+
 static void answer(struct raft *r, const struct raft_vote_request *q, struct raft_addr reply, bool granted,
                    bool empty)
 {
@@ -31,7 +47,10 @@ static void answer(struct raft *r, const struct raft_vote_request *q, struct raf
                           .peer = r->cfg.id,
                           .granted = granted,
                           .empty = empty,
-                          .bounded = granted && empty && r->followed_through <= q->last_term}};
+                          .bounded = granted && empty && r->followed_through <= q->last_term,
+                          .lost_copy = granted && empty && r->cfg.assignment.lost_copy && r->log.last == 0,
+                          .others = granted && empty ? count_others(r, q->candidate) : 0,
+                          .abstains = !granted && abstains(r)}};
     if (reply.place == RAFT_TO_REPLY)
         raft_send_when_durable(r, reply, RAFT_NOWHERE, &msg, r->term, 0);
 }

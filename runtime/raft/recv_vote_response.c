@@ -25,12 +25,19 @@ void raft_recv_vote_response(struct raft *r, const struct raft_vote_response *a)
         }
         return;
     }
-    if (r->role != RAFT_CANDIDATE || !a->granted || a->term != r->term)
+    if (r->role != RAFT_CANDIDATE || !(a->granted || a->abstains) || a->term != r->term)
         return;
     struct raft_peer *p = raft_peer_track(r, a->peer);
     if (p == NULL)
         return;
+    if (!a->granted) {
+        p->abstains = true;
+        raft_count_votes(r);
+        return;
+    }
     p->heard = r->now;
+    p->lost_copy = a->lost_copy;
+    p->others = a->others;
     if (RAFT_BUG(RAFT_BUG_DOUBLE_COUNT_VOTE) && p->voted)
         r->double_votes++;
     p->voted = true;

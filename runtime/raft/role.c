@@ -111,7 +111,7 @@ void raft_become_candidate(struct raft *r)
     r->double_votes = 0;
     r->transfer_pending = false;
     for (size_t i = 0; i < r->peer_count; i++)
-        r->peers[i].voted = r->peers[i].empty = false;
+        r->peers[i].voted = r->peers[i].empty = r->peers[i].abstains = false;
     raft_reset_election(r);
     r->resend_every = 0;
     raft_request_votes(r);

@@ -10,8 +10,11 @@
 /* The value of `success` in a receipt. Other servers read a refusal without a reply subject, and ignore it.
  */
 #define RECEIPT 2
-/* Another such flag; see raft_vote_response. */
-#define VOTE_BOUNDED 0x40
+/* More such flags; see raft_vote_response. The meaning of bit 2 depends on whether the vote is granted. */
+#define VOTE_BOUNDED      0x40
+#define VOTE_LOST_COPY    0x04
+#define VOTE_ABSTAINS     0x04
+#define VOTE_OTHERS_SHIFT 3 /* of three bits */
 
 static const char *const prefix[] = {
     [RAFT_TO_NOBODY] = "",          [RAFT_TO_VOTE] = "$NRG.V.",      [RAFT_TO_APPEND] = "$NRG.AE.",
@@ -107,13 +110,18 @@ static bool decode_response(slice body, struct raft_msg *out)
         if (!codec_raft_decode(CODEC_RAFT_VOTE_RESPONSE, body, &e))
             return false;
         out->type = RAFT_MSG_VOTE_RESPONSE;
+        uint8_t flags = e.vote_response.flags;
+        bool granted = (flags & CODEC_RAFT_VOTE_GRANTED) != 0;
         out->vote_response =
             (struct raft_vote_response){.term = e.vote_response.term,
                                         .peer = id_of(e.vote_response.peer),
-                                        .granted = (e.vote_response.flags & CODEC_RAFT_VOTE_GRANTED) != 0,
-                                        .empty = (e.vote_response.flags & CODEC_RAFT_VOTE_EMPTY) != 0,
-                                        .bounded = (e.vote_response.flags & VOTE_BOUNDED) != 0,
-                                        .cleared = (e.vote_response.flags & VOTE_CLEARED) != 0};
+                                        .granted = granted,
+                                        .empty = (flags & CODEC_RAFT_VOTE_EMPTY) != 0,
+                                        .bounded = (flags & VOTE_BOUNDED) != 0,
+                                        .cleared = (flags & VOTE_CLEARED) != 0,
+                                        .lost_copy = granted && (flags & VOTE_LOST_COPY) != 0,
+                                        .others = flags >> VOTE_OTHERS_SHIFT & RAFT_OTHERS_MAX,
+                                        .abstains = !granted && (flags & VOTE_ABSTAINS) != 0};
         return true;
     }
     if (!codec_raft_decode(CODEC_RAFT_APPEND_RESPONSE, body, &e))
@@ -197,7 +205,10 @@ size_t raft_wire_encode(const struct raft_msg *m, uint8_t *out, size_t cap)
         e.vote_response.flags = (uint8_t)((m->vote_response.granted ? CODEC_RAFT_VOTE_GRANTED : 0) |
                                           (m->vote_response.empty ? CODEC_RAFT_VOTE_EMPTY : 0) |
                                           (m->vote_response.bounded ? VOTE_BOUNDED : 0) |
-                                          (m->vote_response.cleared ? VOTE_CLEARED : 0));
+                                          (m->vote_response.cleared ? VOTE_CLEARED : 0) |
+                                          (m->vote_response.lost_copy ? VOTE_LOST_COPY : 0) |
+                                          (m->vote_response.abstains ? VOTE_ABSTAINS : 0) |
+                                          (m->vote_response.others & RAFT_OTHERS_MAX) << VOTE_OTHERS_SHIFT);
         break;
     case RAFT_MSG_APPEND_RESPONSE:
         e.kind = CODEC_RAFT_APPEND_RESPONSE;

@@ -4,6 +4,7 @@
 #include "sim/operator_rig.h"
 #include "sim/rig_consumers.h"
 #include "sim/volume_snapshot.h"
+#include "store/files.h"
 #include "unit.h"
 
 #define MESSAGE "only-copy"
@@ -169,6 +170,111 @@ static void replicas_on_empty_volumes_do_not_begin_again(void)
             CU_ASSERT(rig_await(rig, other, "s.x", "next", text_of("\"seq\":%u", seed % 3)));
             CU_ASSERT(rig_await(rig, other, "$JS.API.CONSUMER.INFO.S.C", "", "\"num_pending\":1"));
         }
+        rig_close(rig);
+    }
+}
+
+static void wipe(unsigned server)
+{
+    rig_kill(rig, server);
+    sim_server_wipe(rig->servers[server]);
+}
+
+static bool acknowledges(unsigned server)
+{
+    return strstr(rig_request(rig, server, false, "s.x", "lost", RIG_SECOND), "\"seq\"") != NULL &&
+           strstr(rig->reply, "error") == NULL;
+}
+
+/* The last server is placed in the group while it is cut off, and keeps its volume. */
+static void a_member_that_never_had_a_copy_does_not_begin_again(void)
+{
+    unsigned played = 0;
+    for (unsigned seed = 1; seed <= 12; seed++) {
+        unsigned order[RIG_SERVERS_MAX] = {0}, late = 4;
+        rig_open(rig, seed, 5, "");
+        CU_ASSERT(rig_lead_meta(rig, 0));
+        rig_isolate(rig, late, true);
+        CU_ASSERT(rig_create(rig, 0, "\"num_replicas\":3") && rig_publish(rig, 0, 1, 3, 1, 20) &&
+                  rig_replicas(rig, 0, order) == 3);
+        if (order[1] == late || order[2] == late) {
+            unsigned first = order[0], second = order[1] + order[2] - late;
+            played++;
+            rig_kill(rig, late);
+            rig_isolate(rig, late, false);
+            wipe(first);
+            wipe(second);
+            rig_start(rig, late);
+            rig_start(rig, first);
+            rig_start(rig, second);
+            rig_run(rig, 40 * RIG_SECOND);
+            CU_ASSERT_FATAL(!acknowledges(late) && rig_await_monitor(rig, first, "HEALTHZ", "empty-volume="));
+            rig->jetstream = "confirm_change: \"empty-volume=any\"";
+            rig_stop(rig, first);
+            rig_start(rig, first);
+            CU_ASSERT(rig_await(rig, late, "s.x", "new", "\"seq\":1}"));
+        }
+        rig_close(rig);
+    }
+    CU_ASSERT(played >= 3);
+}
+
+/* The second replica misses the third one's addition, and the first then loses its copy. */
+static void a_stream_that_grows_from_two_waits_for_its_third_replica(void)
+{
+    for (unsigned seed = 1; seed <= 8; seed++) {
+        unsigned order[RIG_SERVERS_MAX] = {0};
+        const char *storage = seed > 6 ? "\"storage\":\"memory\"" : "\"storage\":\"file\"";
+        rig_open(rig, seed, 5, "");
+        CU_ASSERT(rig_create(rig, 0, text_of("%s,\"num_replicas\":2", storage)) &&
+                  rig_publish(rig, 0, 1, 1, 1, 20) && rig_replicas(rig, 0, order) == 2);
+        unsigned first = order[0], second = order[1];
+        CU_ASSERT(rig_lead_meta(rig, first));
+        rig_isolate(rig, second, true);
+        CU_ASSERT(rig_await(rig, first, "$JS.API.STREAM.UPDATE.S",
+                            text_of("{\"name\":\"S\",\"subjects\":[\"s.>\"],%s,\"num_replicas\":3}", storage),
+                            "\"config\""));
+        CU_ASSERT_FATAL(rig_publish(rig, first, 2, 3, 1, 20) && rig_replicas(rig, first, order) == 3);
+        unsigned third = order[0] + order[1] + order[2] - first - second;
+        rig_isolate(rig, third, true);
+        wipe(first);
+        for (unsigned i = 0; i < rig->count; i++) {
+            if (i != second && i != third) {
+                rig_stall(rig, i, second, false);
+                rig_stall(rig, second, i, false);
+            }
+        }
+        rig_start(rig, first);
+        rig_run(rig, 60 * RIG_SECOND);
+        memset(rig->clients, 0, sizeof rig->clients);
+        CU_ASSERT_FATAL(!acknowledges(first));
+        rig_isolate(rig, third, false);
+        CU_ASSERT(rig_await_copy(rig, first, 3) && rig_await_copy(rig, second, 3));
+        rig_close(rig);
+    }
+}
+
+/* Each seed takes one of the two ways forward. */
+static void a_stream_whose_directory_was_deleted_does_not_begin_again(void)
+{
+    for (unsigned seed = 1; seed <= 4; seed++) {
+        unsigned host = open_cluster(seed, 1), other = (host + 1) % 3;
+        stop(host, host);
+        CU_ASSERT_EQUAL(files_remove_tree(operator_disk(&op, host), RIG_STREAM_DIR), STORE_OK);
+        start(host, host);
+        CU_ASSERT_FATAL(!acknowledges(other) &&
+                        rig_await(rig, other, "$JS.API.STREAM.INFO.S", "", "was deleted"));
+        if (seed % 2) {
+            snprintf(op.configs[host].confirm_change, sizeof op.configs[host].confirm_change, "%.21s",
+                     strstr(rig->reply, "empty-volume="));
+            stop(host, host);
+            start(host, host);
+        } else {
+            CU_ASSERT(rig_expect(rig, other, "$JS.API.STREAM.DELETE.S", "", "\"success\":true") &&
+                      rig_await(rig, other, "$JS.API.STREAM.CREATE.S",
+                                "{\"name\":\"S\",\"subjects\":[\"s.x\"]}", "\"state\""));
+        }
+        CU_ASSERT(rig_await(rig, other, "s.x", "next", "\"seq\":1}"));
         rig_close(rig);
     }
 }
@@ -468,6 +574,9 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_delete_on_another_volume_keeps_the_real_files),
     UNIT_TEST(an_empty_volume_acknowledges_nothing_for_an_only_copy),
     UNIT_TEST(replicas_on_empty_volumes_do_not_begin_again),
+    UNIT_TEST(a_member_that_never_had_a_copy_does_not_begin_again),
+    UNIT_TEST(a_stream_that_grows_from_two_waits_for_its_third_replica),
+    UNIT_TEST(a_stream_whose_directory_was_deleted_does_not_begin_again),
     UNIT_TEST(replacements_lead_after_they_have_fetched_their_copies),
     UNIT_TEST(a_blank_cluster_yields_to_a_rolling_remount),
     UNIT_TEST(a_blank_majority_yields),

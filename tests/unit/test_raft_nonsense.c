@@ -291,7 +291,7 @@ static void a_full_group_takes_nobody(void)
         raft_step(r, &(struct raft_event){.type = RAFT_EV_DURABLE, .now = now, .op = op}, &u);
     for (unsigned i = 1; i < RAFT_PEERS_MAX; i++) {
         struct raft_msg m = {.type = RAFT_MSG_VOTE_RESPONSE,
-                             .vote_response = {1, ids[i], true, false, false, false}};
+                             .vote_response = {.term = 1, .peer = ids[i], .granted = true}};
         raft_step(r, &(struct raft_event){.type = RAFT_EV_MESSAGE, .now = now, .to = inbox, .msg = &m}, &u);
     }
     for (unsigned i = 1; i < RAFT_PEERS_MAX; i++) {
@@ -400,8 +400,13 @@ static void draw_message(struct drawn *d, struct sched *s, const struct raft *r,
         d->m.vote_request = (struct raft_vote_request){term, number(s, st.pterm), index, anybody(s)};
         break;
     case RAFT_MSG_VOTE_RESPONSE:
-        d->m.vote_response = (struct raft_vote_response){
-            term, anybody(s), sched_below(s, 4) != 0, sched_below(s, 4) == 0, false, false};
+        d->m.vote_response = (struct raft_vote_response){.term = term,
+                                                         .peer = anybody(s),
+                                                         .granted = sched_below(s, 4) != 0,
+                                                         .empty = sched_below(s, 4) == 0,
+                                                         .lost_copy = term % 2 == 0,
+                                                         .others = (uint8_t)(term % 3),
+                                                         .abstains = term % 5 == 0};
         break;
     case RAFT_MSG_APPEND:
         d->m.append = (struct raft_append){.leader = anybody(s),

@@ -42,6 +42,57 @@ static void add(struct probe *p, uint64_t pindex, char who)
     probe_append_one(p, 'B', 1, 1, pindex, (struct raft_entry){RAFT_ADD_PEER, slice_make(&id, sizeof id)});
 }
 
+/* "A" leads "AB", and adds "C", which then abstains in elections until it has that entry. */
+static void a_third_member_counts_only_with_the_entry_that_adds_it(void)
+{
+    struct probe *p = restarted("AB", "AB", 2, false);
+    go_online(p);
+    probe_elect(p);
+    probe_commit_all(p);
+    const struct raft_status s = probe_status(p);
+    CU_ASSERT_EQUAL(probe_propose(p, 1), RAFT_OK);
+    CU_ASSERT_EQUAL(probe_step(p, (struct raft_event){.type = RAFT_EV_ADD_PEER, .peer = probe_id('C')}),
+                    RAFT_OK);
+    probe_response(p, 'C', s.term, s.pindex + 1, true, PROBE_NOBODY);
+    CU_ASSERT_EQUAL(probe_status(p).commit, s.pindex);
+    probe_response(p, 'C', s.term, s.pindex + 2, true, PROBE_NOBODY);
+    CU_ASSERT_EQUAL(probe_status(p).commit, s.pindex + 2);
+    probe_free(p);
+}
+
+static void reply(struct probe *p, struct raft_vote_response a)
+{
+    a.term = probe_status(p).term;
+    const struct raft_msg msg = {.type = RAFT_MSG_VOTE_RESPONSE, .vote_response = a};
+    probe_step(p, (struct raft_event){.type = RAFT_EV_MESSAGE, .to = p->votes, .msg = &msg});
+}
+
+static void an_empty_vote_in_a_pair_waits_for_the_other_assigned_servers(void)
+{
+    struct probe *p = restarted("AB", "AB", 2, false);
+    go_online(p);
+    CU_ASSERT(!wins_with(p, ""));
+    reply(p, (struct raft_vote_response){.peer = probe_id('B'), .granted = true, .empty = true, .others = 2});
+    reply(p, (struct raft_vote_response){.peer = probe_id('C'), .granted = true});
+    reply(p, (struct raft_vote_response){.peer = probe_id('D')});
+    CU_ASSERT_EQUAL(probe_status(p).role, RAFT_CANDIDATE);
+    reply(p, (struct raft_vote_response){.peer = probe_id('D'), .abstains = true});
+    CU_ASSERT_EQUAL(probe_status(p).role, RAFT_LEADER);
+    probe_free(p);
+}
+
+static void only_a_server_that_is_no_member_abstains(void)
+{
+    for (int is_member = 0; is_member < 2; is_member++) {
+        struct probe *p = restarted(is_member ? "ABC" : "BC", NULL, 2, false);
+        go_online(p);
+        probe_vote_request(p, 2, 1, 1, 'B');
+        const struct raft_vote_response a = probe_sent(p, RAFT_MSG_VOTE_RESPONSE)->msg.vote_response;
+        CU_ASSERT(!a.granted && a.abstains == !is_member);
+        probe_free(p);
+    }
+}
+
 static void the_first_member_does_not_lead_alone_again(void)
 {
     for (int promise_lost = 0; promise_lost < 2; promise_lost++) {
@@ -154,6 +205,9 @@ static void an_operator_may_give_the_others_up(void)
 }
 
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_third_member_counts_only_with_the_entry_that_adds_it),
+    UNIT_TEST(an_empty_vote_in_a_pair_waits_for_the_other_assigned_servers),
+    UNIT_TEST(only_a_server_that_is_no_member_abstains),
     UNIT_TEST(the_first_member_does_not_lead_alone_again),
     UNIT_TEST(nor_with_a_second_that_lags),
     UNIT_TEST(nor_as_the_group_that_it_was_when_it_booted),

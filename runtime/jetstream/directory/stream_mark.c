@@ -3,7 +3,8 @@
 static bool path_of(const struct store_root *r, enum stream_mark kind, slice stream, int64_t created,
                     char path[DISK_PATH_MAX])
 {
-    static const char *const words[STREAM_MARKS] = {"restore", "consumers", "restored", "away", "partial"};
+    static const char *const words[STREAM_MARKS] = {"restore", "consumers", "restored",
+                                                    "away",    "partial",   "held"};
     char hash[8];
     hash_name8(stream, hash);
     return root_path(r, path, ROOT_STAGING "/" ROOT_OWN_PREFIX "%s.%.8s.%lld", words[kind], hash,

@@ -13,6 +13,7 @@ enum stream_mark {
     MARK_RESTORED,  /* Both are done. */
     MARK_AWAY,      /* This server has had its copy on another volume or snapshot. */
     MARK_PARTIAL,   /* This disk is from a time when it was still fetching its copy. */
+    MARK_HELD,      /* This volume has had the stream's only copy. */
     STREAM_MARKS
 };
 

@@ -422,6 +422,8 @@ void js_clustered_run(void *clustered, const struct meta_change *);
 void js_clustered_run_with_consumers(struct js_clustered *, const struct asset_stream *);
 /* Posts the goals of all this server's assets again, as after a restart. */
 void js_clustered_run_all_again(struct js_clustered *);
+/* Does the same only for the hosted streams that have a Raft group. */
+void js_clustered_run_replicas_again(struct js_clustered *);
 /* Runs the consumers without files, which have waited until the table is current. */
 void js_clustered_run_missing_consumers(struct js_clustered *);
 /* Acts on all assignments of an account for which JetStream has just been enabled. */
@@ -627,6 +629,8 @@ bool js_stored_defers_founding(const struct js_clustered *, const struct stream_
 /* Returns whether this server is one of the group's peers, or must keep running it until others have the
  * data. */
 bool js_clustered_runs_here(const struct js_clustered *, const struct asset_group *);
+/* Returns true if this server last ran on another volume, and has not had a current table since. */
+bool js_stored_was_for_other_volume(const struct js_clustered *);
 /* Keeps the Raft group of an assignment that concerns this server. Call it for every change of the table. */
 void js_stored_note_group(struct js_clustered *, const struct meta_change *);
 
@@ -651,6 +655,7 @@ enum js_removal_reason js_stored_reason(const struct js_clustered *, const struc
  *   its directory   the evidence
  *   is missing      MARK_AWAY: the members have seen this server on another volume, or were rolled back
  *   is missing      asset_group.holder names this server, so the stream came here with its data
+ *   is missing      MARK_HELD: it was deleted from this volume
  *   is outdated     asset_group.holder names another volume of this server
  *   is outdated     MARK_PARTIAL
  *
@@ -659,8 +664,12 @@ enum js_removal_reason js_stored_reason(const struct js_clustered *, const struc
 
 /* Reads this server's ID as a holder. Call it before the meta group starts. */
 void js_holder_open(struct js_clustered *);
+/* Returns whether `empty-volume=` gives up what this server had on other volumes. */
+bool js_holder_is_confirmed(const struct js_clustered *);
 /* Call it for every change of the table. */
 void js_holder_note(struct js_clustered *, const struct meta_change *);
+/* Call it when a stream without a Raft group has been opened or updated. */
+void js_holder_note_open(const struct js_clustered *, slice account, slice stream, int64_t created);
 /* Sends the claims and the announcement, and repeats them while there are any. The table must have been
  * current.
  */

@@ -63,6 +63,20 @@ static bool has_valid_peers(const struct asset_group *g)
     return true;
 }
 
+static struct raft_assignment describe_assignment(const struct js_clustered *c, const struct asset_group *g)
+{
+    struct raft_assignment a = {.incomplete = js_stored_was_for_other_volume(c),
+                                .may_begin_again = js_holder_is_confirmed(c)};
+    size_t n = 0, targets = g->has_desired ? g->desired.peers.count : 0;
+    for (size_t i = 0; i < g->peers.count + targets && n < RAFT_ASSIGNED_MAX; i++) {
+        bool is_peer = i < g->peers.count;
+        slice id = is_peer ? g->peers.items[i] : g->desired.peers.items[i - g->peers.count];
+        if (id.len == sizeof(raft_id) && (is_peer || !asset_group_has(g, id)))
+            a.servers[n++] = raft_id_of((const char *)id.ptr);
+    }
+    return a;
+}
+
 /* `predates_start`: a server that has lost its disk gets old assignments from the meta group's log again. Its
  * empty log is then a loss, and its vote must not elect a replica that lacks committed entries.
  * `restores`: the assignment creates the stream from a backup. Only then is a learner's group new; any
@@ -90,7 +104,8 @@ static struct replica_config *describe_replica(const struct js_clustered *c, str
      * once. */
     bool learner = !sole && !lingers && group_learner(g, self, !fresh && !restores);
     goal->replica = replica;
-    *replica = (struct replica_config){.meta_index = c->staging ? 0 : c->applied};
+    *replica = (struct replica_config){.meta_index = c->staging ? 0 : c->applied,
+                                       .assignment = describe_assignment(c, g)};
     goal->founds = sole || (g->scale_up && !g->has_desired && slice_eq(g->preferred, self));
     replica->group = (struct js_group_config){
         .name = arena_copy(goal->own.arena, g->name),
@@ -276,6 +291,8 @@ static void finished(struct js_goal *g)
         removal_ended(c, g);
     else if (g->result != JS_GOAL_OPENED && g->result != JS_GOAL_UPDATED)
         run_failed(c, g);
+    else if (!g->shared && g->consumer.len == 0)
+        js_holder_note_open(c, g->account->account->name, g->name, g->created);
 }
 
 /* Refuses the client of a goal whose stream or account is not here, unless another server can reply. */

@@ -37,7 +37,7 @@ static bool save_id(const struct js_clustered *c)
                                                      owner_id_line(c->holder + sizeof(raft_id), line)) == 0);
 }
 
-static bool is_confirmed(const struct js_clustered *c)
+bool js_holder_is_confirmed(const struct js_clustered *c)
 {
     return confirmed_empty_volume(c->node->options.confirm_change, c->node->volume.id);
 }
@@ -60,31 +60,33 @@ static bool has_claimed(const struct js_clustered *c, const struct stream_assign
 
 bool js_holder_is_outdated(const struct js_clustered *c, const struct stream_assignment *s)
 {
-    return has_claimed(c, s) && !is_confirmed(c) &&
+    return has_claimed(c, s) && !js_holder_is_confirmed(c) &&
            (!slice_eq_str(s->group.holder, c->holder) || js_stored_has_mark(c, s, MARK_PARTIAL));
 }
 
 bool js_holder_is_away(const struct js_clustered *c, slice account, const struct stream_assignment *s,
                        struct js_failure *why)
 {
-    if (!has_only_copy(c, s) || is_confirmed(c) || !(is_named(c, s) || js_stored_has_mark(c, s, MARK_AWAY)))
+    if (!has_only_copy(c, s) || js_holder_is_confirmed(c) ||
+        !(is_named(c, s) || js_stored_has_mark(c, s, MARK_AWAY) || js_stored_has_mark(c, s, MARK_HELD)))
         return false;
     bool lacks = js_stored_lacks(c, account, s);
     if (!lacks && !js_holder_is_outdated(c, s))
         return false;
     js_fail_text(why, JS_ERR_STREAM_OFFLINE_REASON,
-                 "its %s copy is on another volume or snapshot of server %.*s. Mount that, delete the "
+                 "its %s copy is on another volume or snapshot of server %.*s%s. Mount that, delete the "
                  "stream, or let it %s "
                  "with jetstream { confirm_change: \"empty-volume=%s\" }",
                  lacks ? "only" : "newest", ROOT_TEXT(c->node->options.server),
-                 lacks ? "begin again, empty," : "go on from this older one", c->node->volume.id);
+                 lacks ? ", or was deleted" : "", lacks ? "begin again, empty," : "go on from this older one",
+                 c->node->volume.id);
     return true;
 }
 
 bool js_holder_awaits_copy(const struct js_clustered *c, const struct stream_assignment *s, bool is_new)
 {
     bool has_moved = slice_eq_str(s->group.holder, "*") && !has_only_copy(c, s);
-    return (has_moved || (!is_new && js_stored_has_mark(c, s, MARK_AWAY))) && !is_confirmed(c);
+    return (has_moved || (!is_new && js_stored_has_mark(c, s, MARK_AWAY))) && !js_holder_is_confirmed(c);
 }
 
 /* ---- reports ---- */
@@ -93,7 +95,7 @@ static bool needs_claim(const struct js_clustered *c, const struct stream_assign
 {
     return !group_has_log(&s->group) && strlen(c->holder) == GROUP_HOLDER_LEN &&
            !slice_eq_str(s->group.holder, c->holder) &&
-           (is_named(c, s) || (is_confirmed(c) && js_stored_has_mark(c, s, MARK_AWAY)));
+           (is_named(c, s) || (js_holder_is_confirmed(c) && js_stored_has_mark(c, s, MARK_AWAY)));
 }
 
 static void claim(struct js_clustered *c, const struct asset_stream *s)
@@ -131,7 +133,7 @@ void js_holder_report(void *clustered)
         }
     }
     bool any_away = away.len > sizeof c->self;
-    bool may_have_announced = is_confirmed(c) || js_cluster_had_other_volume(c->node->cluster);
+    bool may_have_announced = js_holder_is_confirmed(c) || js_cluster_had_other_volume(c->node->cluster);
     if (!unreported && !away.failed && (any_away || may_have_announced))
         js_clustered_publish(c, SLICE_LIT("$SYS.JSC." AWAY), SLICE_EMPTY, buf_view(&away));
     if (unreported || claims || any_away || away.failed)
@@ -182,13 +184,25 @@ void js_holder_note(struct js_clustered *c, const struct meta_change *m)
         mark(c, m->stream, MARK_AWAY);
     if (!has_only_copy(c, m->stream))
         return;
-    if (is_confirmed(c))
+    if (js_holder_is_confirmed(c))
         js_stored_set_mark(c, m->stream, MARK_PARTIAL, false);
     else if (has_skipped_its_fetch(c, m))
         mark(c, m->stream, MARK_PARTIAL);
     if (js_stored_is_current(c) && c->holder_timer.slot == 0 &&
         (is_named(c, m->stream) || js_stored_has_mark(c, m->stream, MARK_AWAY)))
         js_node_arm(c->node, &c->holder_timer, SOON, js_holder_report, c);
+}
+
+/* The storage writes meta.inf only after the creation is durable, so the mark needs no fsync. */
+void js_holder_note_open(const struct js_clustered *c, slice account, slice stream, int64_t created)
+{
+    char dir[DISK_PATH_MAX], path[DISK_PATH_MAX];
+    const struct asset_stream *s = meta_engine_stream(c->table, account, stream);
+    if (s != NULL && s->now != NULL && js_time_ns(s->now->created) == created && has_only_copy(c, s->now) &&
+        !js_stored_has_mark(c, s->now, MARK_HELD) &&
+        root_asset_path(&c->node->root, &(struct asset_name){.account = account, .stream = stream}, dir) &&
+        files_path(path, dir, "meta.inf") && root_has(&c->node->root, path))
+        js_stored_set_mark(c, s->now, MARK_HELD, true);
 }
 
 /* ---- the meta leader ---- */

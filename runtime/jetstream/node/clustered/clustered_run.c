@@ -321,6 +321,16 @@ void js_clustered_run_all_again(struct js_clustered *c)
     }
 }
 
+void js_clustered_run_replicas_again(struct js_clustered *c)
+{
+    for (struct meta_walk w = {.table = c->table}; !c->lost_goal && meta_walk_next(&w);) {
+        const struct asset_stream *s = w.stream;
+        if (group_has_log(&s->now->group) && js_clustered_runs_here(c, &s->now->group) &&
+            js_node_hosted(c->node, s->account, s->name) != NULL)
+            run_with_consumers(c, s, true);
+    }
+}
+
 /* An account that had no JetStream until now. */
 void js_clustered_account(struct js_node *n, struct js_account *a)
 {

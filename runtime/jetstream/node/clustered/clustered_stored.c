@@ -164,7 +164,7 @@ static bool may_be_ahead(const struct js_clustered *c, const struct stored_strea
 }
 
 /* A client that has deleted the empty stream on a stand-in volume has not seen this copy. */
-static bool was_for_other_volume(const struct js_clustered *c)
+bool js_stored_was_for_other_volume(const struct js_clustered *c)
 {
     return !c->stored->reviewed && js_cluster_had_other_volume(c->node->cluster);
 }
@@ -199,7 +199,7 @@ static struct verdict judge(const struct js_clustered *c, const struct stored_st
 {
     if (js_adopt_is_listed(c, s->name))
         return judge_listed(c, s);
-    if (!is_stream(s->assigned, s) && s->config.num_replicas <= 1 && was_for_other_volume(c))
+    if (!is_stream(s->assigned, s) && s->config.num_replicas <= 1 && js_stored_was_for_other_volume(c))
         return removed(JS_REMOVAL_OTHER_VOLUME);
     if (!is_stream(s->assigned, s))
         return removed(why_unassigned(c, s->name->account, s->name->stream, s->created));
@@ -283,7 +283,7 @@ void js_stored_review_consumer(struct js_clustered *c, const struct meta_change 
 enum js_removal_reason js_stored_reason(const struct js_clustered *c, const struct meta_change *m)
 {
     const struct stream_assignment *last = m->old_stream != NULL ? m->old_stream : m->stream;
-    if (!group_has_log(&last->group) && was_for_other_volume(c))
+    if (!group_has_log(&last->group) && js_stored_was_for_other_volume(c))
         return JS_REMOVAL_OTHER_VOLUME;
     if (m->effect == META_REMOVED)
         return why_unassigned(c, m->account, last->config.name, js_time_ns(last->created));
@@ -355,9 +355,12 @@ static void step(void *ctx)
         d->current = true;
         js_clustered_run_missing_consumers(c);
         review_all(c);
-        if (was_for_other_volume(c))
+        bool was_replaced = js_stored_was_for_other_volume(c);
+        if (was_replaced)
             js_stored_sync_marks(c);
         d->reviewed = true;
+        if (was_replaced)
+            js_clustered_run_replicas_again(c); /* Their assignments are no longer incomplete. */
         js_holder_report(c);
     }
     bool waits = js_adopt_step(c, d->current && reported) || !d->current;

@@ -27,6 +27,7 @@ void group_member_init(struct group_member *m, struct hosted_stream *h, const st
     m->config.account = h->account->name;
     m->config.ctx = m;
     m->awaits_copy = c->awaits_copy;
+    m->assignment = c->assignment;
     m->assigned = sum_of(c->group.peers, c->group.peer_count);
     m->handover = (struct handover){.ctx = m,
                                     .shard = h->shard,
@@ -40,6 +41,13 @@ static void update_observer(const struct group_member *m)
     js_group_event(m->group, (struct raft_event){.type = RAFT_EV_OBSERVER, .on = on});
 }
 
+static void update_assignment(const struct group_member *m)
+{
+    struct raft_assignment a = m->assignment;
+    a.lost_copy = m->awaits_copy;
+    js_group_event(m->group, (struct raft_event){.type = RAFT_EV_ASSIGNMENT, .assignment = &a});
+}
+
 static void begin_wait_for_copy(struct group_member *m)
 {
     const struct group_member *of_stream = replica_member(m->stream);
@@ -47,12 +55,15 @@ static void begin_wait_for_copy(struct group_member *m)
                      js_group_state(m->group).pindex == 0 && hosted_store_state(m->stream).msgs == 0;
     if (m->awaits_copy)
         update_observer(m);
+    update_assignment(m);
 }
 
 static void end_wait_for_copy(struct group_member *m)
 {
     bool waited = m->awaits_copy;
     m->awaits_copy = false;
+    if (waited && m->group != NULL)
+        update_assignment(m);
     if (waited && m->group != NULL && !atomic_load(&m->node->lame_duck))
         update_observer(m);
 }
@@ -83,6 +94,9 @@ bool group_member_stays(struct group_member *m, const struct replica_config *wan
 {
     if (m == NULL || wanted == NULL || !slice_eq(m->config.name, wanted->group.name))
         return false;
+    m->assignment = wanted->assignment;
+    if (m->group != NULL)
+        update_assignment(m);
     if (wanted->awaits_copy && !m->awaits_copy &&
         m->group != NULL) { /* It opened under an older assignment. */
         m->awaits_copy = true;

@@ -32,12 +32,13 @@ struct replica_config {
     /* The stream applies no entry until the consumers that were assigned with it are open, because interest
      * and work queue retention depend on them. */
     bool awaits_consumers;
-    bool migrating;      /* a stream's assignment has a target; see stream_set_migrating */
-    bool creates;        /* the assignment creates the stream, so no update has changed its configuration */
-    bool extra;          /* see js_quota_set_extra */
-    raft_id founder;     /* the only member that had the messages when the group began, or 0 */
-    bool awaits_copy;    /* the stream has had data, so this replica must not lead while it is empty */
-    bool unrestored;     /* see js_clustered_is_unrestored */
+    bool migrating;   /* a stream's assignment has a target; see stream_set_migrating */
+    bool creates;     /* the assignment creates the stream, so no update has changed its configuration */
+    bool extra;       /* see js_quota_set_extra */
+    raft_id founder;  /* the only member that had the messages when the group began, or 0 */
+    bool awaits_copy; /* the stream has had data, so this replica must not lead while it is empty */
+    struct raft_assignment assignment; /* without `lost_copy` */
+    bool unrestored;                   /* see js_clustered_is_unrestored */
     slice state;         /* a restored consumer's initial state; see consumer_instance_set_initial_state */
     uint64_t meta_index; /* of a consumer's creation or update, for replica_knows_consumer */
 };
@@ -48,14 +49,15 @@ struct replica_config {
 struct group_member {
     struct hosted_stream *stream;
     struct js_node *node;
-    struct raft_group *group;      /* NULL: not joined yet, or closed */
-    struct js_group_config config; /* its name and peers lie in the replica's allocation */
-    bool creates;                  /* as in replica_config */
-    bool gave_up;                  /* a write has failed, so it must not be elected again */
-    bool barred;                   /* by js_node_allow_leadership */
-    bool awaits_copy;              /* it does not campaign; see group_member_check_copy */
-    int64_t since;                 /* when it began to lead */
-    raft_id awaited;               /* as in struct migration */
+    struct raft_group *group;          /* NULL: not joined yet, or closed */
+    struct js_group_config config;     /* its name and peers lie in the replica's allocation */
+    bool creates;                      /* as in replica_config */
+    bool gave_up;                      /* a write has failed, so it must not be elected again */
+    bool barred;                       /* by js_node_allow_leadership */
+    bool awaits_copy;                  /* it does not campaign; see group_member_check_copy */
+    struct raft_assignment assignment; /* as in replica_config */
+    int64_t since;                     /* when it began to lead */
+    raft_id awaited;                   /* as in struct migration */
     struct leader_check *check;
     uint64_t assigned;    /* the sum of the assigned peers' IDs */
     const char *consumer; /* its name, or NULL for a stream */
