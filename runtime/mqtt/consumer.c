@@ -86,6 +86,20 @@ static void fail(struct mqtt_feed *f, const struct mqtt_js_response *answer)
     mqtt_feed_requested(f, false);
 }
 
+/* Returns whether the response to a deletion says that the consumer is gone, and logs it otherwise. */
+static bool warn_unless_deleted(const struct mqtt_feed *f, const struct mqtt_js_response *answer)
+{
+    struct mqtt_session *s = f->session;
+    char why[MQTT_ERROR_MAX];
+    if (!answer->has_error || answer->outcome == MQTT_ABSENT || mqtt_stream_is_gone(s->account, answer))
+        return true;
+    if (!s->loop->stopping)
+        log_limited_key(s->account->host->clients->log, LOG_WRN, SLICE_LIT("mqtt delete"),
+                        "Unable to delete JetStream consumer \"%s\" of an MQTT session: %s",
+                        f->consumer->durable, mqtt_error_text(&answer->error, why));
+    return false;
+}
+
 /* ---- creating, checking and rewinding ---- */
 
 static void take_info(struct mqtt_feed *f, const struct mqtt_js_response *info)
@@ -130,6 +144,43 @@ static void on_info(struct mqtt_session *s, void *ctx, struct mqtt_js_response *
     mqtt_feed_requested(f, true);
 }
 
+static void on_orphan_deleted(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+{
+    struct mqtt_feed *f = ctx;
+    warn_unless_deleted(f, answer);
+    s->abandoned = true;
+    if (s->client != NULL && !s->closed)
+        mqtt_fail_for(s->client, MQTT_TAKEN_OVER, "the session was taken over");
+    mqtt_feed_requested(f, true);
+}
+
+/* A consumer is in the record before it is created, so no session uses one that the record lacks. */
+static void on_record(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+{
+    struct mqtt_feed *f = ctx;
+    const slice record = answer->message.data, name = slice_str(f->consumer->durable);
+    (void)s;
+    if (answer->has_message ? memmem(slice_ptr(record), record.len, name.ptr, name.len) == NULL
+                            : answer->outcome == MQTT_ABSENT)
+        ask(f, "CD", "DELETE", SLICE_EMPTY, on_orphan_deleted);
+    else
+        mqtt_feed_requested(f, true);
+}
+
+/* A late creation may follow the deletion by a server that has taken the session over meanwhile. */
+static void on_created(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
+{
+    struct mqtt_feed *f = ctx;
+    bool is_late = answer->repeated || s->abandoned || f->was_lost;
+    if (!is_late || s->account->host->alone || f->shared || f->state != MQTT_FEED_CREATE ||
+        answer->has_error || !answer->has_config) {
+        on_info(s, f, answer);
+        return;
+    }
+    take_info(f, answer);
+    mqtt_session_load(s, on_record, f);
+}
+
 static void create(struct mqtt_feed *f)
 {
     struct codec_out body = {.grow = delivery_text_grow};
@@ -140,7 +191,7 @@ static void create(struct mqtt_feed *f)
     mqtt_feed_write_config(f, false, &w);
     codec_json_put_string(&w, "action", SLICE_EMPTY);
     codec_json_object_end(&w);
-    ask(f, "CC", "DURABLE.CREATE", codec_out_ok(&body) ? codec_out_slice(&body) : SLICE_EMPTY, on_info);
+    ask(f, "CC", "DURABLE.CREATE", codec_out_ok(&body) ? codec_out_slice(&body) : SLICE_EMPTY, on_created);
     free(body.ptr);
 }
 
@@ -160,15 +211,7 @@ static void on_rewound(struct mqtt_session *s, void *ctx, struct mqtt_js_respons
 
 static void end_delete(struct mqtt_feed *f, const struct mqtt_js_response *answer)
 {
-    struct mqtt_session *s = f->session;
-    char why[MQTT_ERROR_MAX];
-    if (answer->has_error && answer->outcome != MQTT_ABSENT && !mqtt_stream_is_gone(s->account, answer)) {
-        s->abandoned = true;
-        if (!s->loop->stopping)
-            log_limited_key(s->account->host->clients->log, LOG_WRN, SLICE_LIT("mqtt delete"),
-                            "Unable to delete JetStream consumer \"%s\" of an MQTT session: %s",
-                            f->consumer->durable, mqtt_error_text(&answer->error, why));
-    }
+    f->session->abandoned |= !warn_unless_deleted(f, answer);
     f->state = MQTT_FEED_DELETED;
     mqtt_feed_requested(f, true);
 }

@@ -144,8 +144,8 @@ static bool lacks_consumer(const struct mqtt_session *s)
 
 static bool can_return_to_queue(const struct mqtt_session *s)
 {
-    return s->client != NULL && s->queue_left && !s->keeps_queue && mqtt_link_is_known(s->account) &&
-           lacks_consumer(s);
+    return s->client != NULL && !s->abandoned && s->queue_left && !s->keeps_queue &&
+           mqtt_link_is_known(s->account) && lacks_consumer(s);
 }
 
 static void return_to_queue(struct mqtt_session *s)
@@ -168,7 +168,7 @@ static void decide(struct mqtt_session *s)
     bool has_pubrels = form == MQTT_FORM_CONSUMERS && s->pubrel != NULL && s->pubrel->backlog;
     if (can_return_to_queue(s)) {
         return_to_queue(s);
-    } else if (!queue_is_gone && !is_ready(s)) {
+    } else if (s->abandoned || (!queue_is_gone && !is_ready(s))) {
         s->abandoned |= form == MQTT_FORM_BOTH || s->client == NULL;
         s->converted(s);
     } else if (has_pubrels || (!queue_is_gone && is_final(s, form))) {

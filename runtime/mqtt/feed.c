@@ -162,6 +162,7 @@ void mqtt_feed_close(struct mqtt_feed *f)
 
 void mqtt_feed_delete(struct mqtt_feed *f)
 {
+    f->session->deletions++;
     detach(f);
     f->state = MQTT_FEED_DELETE;
     mqtt_feed_sync(f);
@@ -174,7 +175,7 @@ static bool needs_request(const struct mqtt_feed *f)
 {
     if (f->state == MQTT_FEED_DELETE)
         return true;
-    return f->state < MQTT_FEED_READY && !f->suspended && !f->session->closed;
+    return f->state < MQTT_FEED_READY && !f->suspended && !f->session->closed && !f->session->abandoned;
 }
 
 static void start_requests(struct mqtt_session *s)
@@ -232,6 +233,8 @@ void mqtt_feed_requested(struct mqtt_feed *f, bool ok)
     struct mqtt_session *s = f->session;
     s->open_requests--;
     f->requested = false;
+    if (f->state == MQTT_FEED_DELETED && --s->deletions == 0 && s->save_again)
+        mqtt_session_save(s, false);
     if (ok || f->state == MQTT_FEED_DELETE)
         mqtt_feed_sync(f);
     else if (f->fresh)

@@ -321,8 +321,8 @@ void mqtt_session_save(struct mqtt_session *s, bool required)
 {
     char subject[3 * MQTT_NAME], hdr[96] = "";
     s->save_required = s->save_required || required;
-    s->save_again = s->saving;
-    if (s->saving || s->abandoned)
+    s->save_again = s->saving || s->deletions > 0;
+    if (s->save_again || s->abandoned)
         return;
     required = s->save_required;
     s->saving = true;

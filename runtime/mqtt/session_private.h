@@ -20,6 +20,7 @@
  *      record is the one that was loaded, so a server that lost the session cannot record or send more QoS 2
  *      messages.
  *   2. A queue or consumer is in the record before it is created, and is deleted before it leaves the record.
+ *      No save therefore starts during a deletion.
  *   3. A feed accepts messages in stream order without gaps. Its cursor is the last one that got a packet id,
  *      so a message up to the cursor that has no entry in the queue is complete.
  *   4. In a persistent session, the packet id of a QoS 2 message is saved before its PUBLISH is sent, and its
@@ -521,6 +522,7 @@ struct mqtt_session {
     uint64_t saving_hash;                       /* of the record that is being saved */
     struct mqtt_feed *requests, **requests_end; /* feeds that wait to send a request */
     uint32_t open_requests;
+    uint32_t deletions; /* feeds that have left the session, and whose deletion has not ended */
     struct mqtt_queue queue;
     struct mqtt_batch *batch; /* the SUBSCRIBE or UNSUBSCRIBE packets in progress */
     char id[];                /* the client id */
@@ -582,8 +584,9 @@ void mqtt_session_request(struct mqtt_session *s, const struct mqtt_request *q, 
                           void *ctx);
 /* Requests the session's record as mqtt_session_request does. */
 void mqtt_session_load(struct mqtt_session *s, mqtt_session_reply_fn *fn, void *ctx);
-/* Saves the record, after the save that is under way. If that fails and it is `required`, or if another
- * server has the session, the connection is closed; during a login the step that follows decides. */
+/* Saves the record, after the save and the deletions that are under way. If that fails and it is `required`,
+ * or if another server has the session, the connection is closed; during a login the step that follows
+ * decides. */
 void mqtt_session_save(struct mqtt_session *s, bool required);
 /* Writes "$MQTT.sess.", the domain and `last` into `out`, and returns that subject. */
 slice mqtt_record_subject(const struct mqtt_account *a, const char *last, char out[3 * MQTT_NAME]);

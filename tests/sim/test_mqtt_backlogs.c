@@ -161,6 +161,52 @@ static void a_member_that_joins_while_the_last_one_leaves_misses_nothing(void)
     end();
 }
 
+/* The deletion is lost, and meanwhile a message of another filter needs a save of the record. */
+static void a_crash_during_an_unsubscribe_leaves_no_consumer(void)
+{
+    const slice subscribes[] = {SUBSCRIBE_T, SLICE_LIT("\x82\x0f\0\1\0\x0a$share/g/t\1")},
+                unsubscribes[] = {SLICE_LIT("\xa2\5\0\1\0\1t"), SLICE_LIT("\xa2\x0e\0\1\0\x0a$share/g/t")};
+    for (int shared = 0; shared < 2; shared++) {
+        add_server(shared ? "" : "session_form: consumers",
+                   JETSTREAM "mappings { \"$JS.API.CONSUMER.DELETE.$MQTT_msgs.*\": lost }");
+        struct sim_client *c = log_in(0, 's', false), *publisher = log_in(0, 'p', false);
+        NEED(exchange(c, subscribes[shared], SUBACK) && exchange(c, SLICE_LIT("\x82\6\0\1\0\1u\1"), SUBACK));
+        sim_client_put(c, unsubscribes[shared]);
+        sim_server_run(servers[0], SECOND / 10);
+        publish(publisher, TO("u", 1), '1', 1);
+        sim_server_run(servers[0], 2 * SECOND);
+        *strstr(config, "mappings") = '#';
+        crash();
+        c = log_in(0, 's', true);
+        CU_ASSERT_TRUE(receives(c, "1") && exchange(c, unsubscribes[shared], SLICE_LIT("\xb0\2\0\1")));
+        CU_ASSERT_TRUE(api_says(MESSAGES, "", shared ? "\"consumer_count\":0" : "\"consumer_count\":1"));
+        end();
+    }
+}
+
+/* The third server repeats its request for the consumer after a clean start elsewhere has deleted that. */
+static void a_server_that_has_lost_the_session_leaves_no_consumer(void)
+{
+    while (count < 3)
+        add_server("session_form: consumers",
+                   JETSTREAM
+                   "cluster { name: c, listen: \"10.0.0.%u:6222\", routes: [\"nats://10.0.0.%u:6222\"] }\n%s",
+                   count + 1, count == 0 ? 2u : 1u,
+                   count == 2 ? "mappings { \"$JS.API.CONSUMER.DURABLE.CREATE.>\": \"lost.>\" }" : "");
+    grow_to(3);
+    struct sim_client *hole = sim_client_new(servers[2], true);
+    sim_client_send(hole, "SUB lost.> 1\r\n");
+    sim_client_put(log_in(2, 's', false), SUBSCRIBE_T);
+    sim_client_expect(hole, "durable_name");
+    NEED(exchange(sim_peer_new(servers[0], MQTT_PORT), SLICE_LIT("\x10\x0d\0\4MQTT\4\2\0\0\0\1s"),
+                  SLICE_LIT("\x20\2\0\0")));
+    *strstr(config, "mappings") = '#';
+    NEED(sim_server_reload(servers[2], config));
+    sim_server_run(servers[0], 20 * SECOND);
+    CU_ASSERT_TRUE(api_says(MESSAGES, "", "\"consumer_count\":0"));
+    end();
+}
+
 /* ---- windows and acknowledgements ---- */
 
 static void large_messages_within_the_window_do_not_count_against_the_limit(void)
@@ -691,6 +737,8 @@ static void a_session_keeps_its_queue_if_it_cannot_have_its_consumers(void)
 }
 
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_server_that_has_lost_the_session_leaves_no_consumer),
+    UNIT_TEST(a_crash_during_an_unsubscribe_leaves_no_consumer),
     UNIT_TEST(a_slow_reader_gives_way_in_a_store_that_is_nearly_full),
     UNIT_TEST(a_reader_that_is_only_briefly_behind_loses_nothing_in_a_full_store),
     UNIT_TEST(a_slow_reader_keeps_to_the_limit),
