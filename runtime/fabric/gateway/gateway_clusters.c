@@ -72,7 +72,13 @@ void clusters_set_urls(struct gateway_cluster *c, const struct codec_json_string
     pthread_mutex_unlock(&gs->lock);
 }
 
-/* The dial works with a copy, in random order: addresses come and go while it looks one up. */
+static uint64_t url_hash(const struct fabric_url *u)
+{
+    return hash_bytes(u->host, u->port);
+}
+
+/* The dial works with a copy, in random order: addresses come and go while it looks one up. The URL of the
+ * last attempt is not the first, because a frozen server still accepts connections. */
 static bool copy_urls(struct gateways *gs, struct gateway_cluster *c)
 {
     size_t count = 0, bytes = 0;
@@ -95,6 +101,11 @@ static bool copy_urls(struct gateways *gs, struct gateway_cluster *c)
     pthread_mutex_unlock(&gs->lock);
     if (urls == NULL)
         return c->urls != NULL;
+    if (url_hash(&urls[0]) == c->last_url) {
+        const struct fabric_url last = urls[0];
+        urls[0] = urls[count - 1];
+        urls[count - 1] = last;
+    }
     free(c->urls);
     c->urls = c->dial.urls = urls;
     c->dial.url_count = count;
@@ -123,6 +134,7 @@ static void tell(const struct dial *d, const char *before, const char *after)
 
 static void on_connecting(struct dial *d)
 {
+    cluster_of(d)->last_url = url_hash(dial_url(d));
     tell(d, "Connecting to", "");
 }
 

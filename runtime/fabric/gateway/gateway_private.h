@@ -103,6 +103,7 @@ struct gateway_cluster {
     bool explicit;             /* the configuration names it */
     struct gateway_url *known; /* under the gateways' lock */
     struct fabric_url *urls;   /* the dial's copy; one block of memory */
+    uint64_t last_url;         /* the hash of the URL that was dialled last */
     char tls_name[256];        /* the TLS server name for URLs with an IP address */
     struct gateway_hash hash;
     char name[ROUTE_NAME];
