@@ -8,6 +8,7 @@
 #include "sim/liveness_sim.h"
 #include "sim/mqtt_fleet_sim.h"
 #include "sim/mqtt_sim.h"
+#include "sim/mqtt_slow_sim.h"
 #include "sim/operator_sim.h"
 #include "sim/pipeline_sim.h"
 #include "sim/planned_sim.h"
@@ -24,15 +25,16 @@ static const struct {
     const char *name;
     sim_run_fn *run;
 } simulations[] = {
-    {"apply", apply_sim_run},   {"cluster", cluster_sim_run},
-    {"fabric", fabric_sim_run}, {"group", group_sim_run},
-    {"keys", keys_sim_run},     {"liveness", liveness_sim},
-    {"mqtt", mqtt_sim},         {"operator", operator_sim},
-    {"pipeline", pipeline_sim}, {"repair", repair_sim_run},
-    {"resize", resize_sim},     {"share", share_sim_run},
-    {"tier", tier_sim},         {"planned", planned_sim},
-    {"guard", guard_sim},       {"guarded-work", guarded_work_sim},
-    {"snapshot", snapshot_sim}, {"mqtt-fleet", mqtt_fleet_sim},
+    {"apply", apply_sim_run},     {"cluster", cluster_sim_run},
+    {"fabric", fabric_sim_run},   {"group", group_sim_run},
+    {"keys", keys_sim_run},       {"liveness", liveness_sim},
+    {"mqtt", mqtt_sim},           {"operator", operator_sim},
+    {"pipeline", pipeline_sim},   {"repair", repair_sim_run},
+    {"resize", resize_sim},       {"share", share_sim_run},
+    {"tier", tier_sim},           {"planned", planned_sim},
+    {"guard", guard_sim},         {"guarded-work", guarded_work_sim},
+    {"snapshot", snapshot_sim},   {"mqtt-fleet", mqtt_fleet_sim},
+    {"mqtt-slow", mqtt_slow_sim},
 };
 enum { SIMULATIONS = sizeof simulations / sizeof simulations[0] };
 

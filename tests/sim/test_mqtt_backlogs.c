@@ -48,11 +48,55 @@ static void limits_and_purges_spare_the_entries_of_a_replicated_stream(void)
     CU_ASSERT_TRUE(api_says(MESSAGES, "", "\"messages\":1,"));
     for (const char *byte = "12345"; *byte != '\0'; byte++)
         publish(c, TO("t", 1), *byte, 1);
-    CU_ASSERT_TRUE(api_says(MESSAGES, "", "\"messages\":4,"));
+    sim_server_run(servers[0], 2 * SECOND); /* The drops have written the entry twice. */
+    CU_ASSERT_TRUE(api_says(MESSAGES, "", "\"messages\":4,") && api_says(MESSAGES, "", "\"last_seq\":9,"));
     CU_ASSERT_TRUE(api_says("$JS.API.STREAM.PURGE.$MQTT_msgs", "{\"keep\":2}", "\"purged\":1"));
-    CU_ASSERT_TRUE(api_says(MESSAGES, "", "\"first_seq\":1,"));
+    CU_ASSERT_TRUE(api_says(MESSAGES, "", "\"messages\":3,") && api_says(MESSAGES, "", "\"last_seq\":9,"));
     CU_ASSERT_TRUE(receives(log_in(2, 's', true), "45"));
     end();
+}
+
+/* The holders are a queue with two matching filters, on one server and on three, and a consumer. */
+static void the_messages_that_a_limit_of_the_stream_takes_are_reported(void)
+{
+    static const struct {
+        unsigned servers;
+        const char *mqtt, *limit, *logged, *arrives;
+    } cases[] = {
+        {1, "max_queued_messages: 3", "\"max_msgs\":2", "2 queued messages, 3 in all: a limit of $MQTT_msgs",
+         "45"},
+        {1, "", "\"max_msgs_per_subject\":2", "2 queued messages, 3 in all: a limit of $MQTT_msgs", "45"},
+        {3, "", "\"max_msgs\":2", "2 queued messages, 3 in all: a limit of $MQTT_msgs", "45"},
+        {1, "session_form: consumers", "\"max_msgs\":2", "has removed 2 messages that its consumers needed",
+         "4455"}};
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        char update[256];
+        if (cases[i].servers == 1)
+            add_server(cases[i].mqtt, JETSTREAM "http: \"10.0.0.1:8222\"");
+        else
+            grow_to(3);
+        struct sim_client *c = log_in(0, 's', false);
+        NEED(exchange(c, SUBSCRIBE_T, SUBACK) && exchange(c, SLICE_LIT("\x82\6\0\1\0\1+\1"), SUBACK));
+        sim_client_close(c);
+        snprintf(update, sizeof update,
+                 "{\"name\":\"$MQTT_msgs\",\"subjects\":[\"$MQTT.msgs.>\"],\"retention\":\"interest\","
+                 "\"num_replicas\":%u,%s}",
+                 cases[i].servers, cases[i].limit);
+        NEED(api_says("$JS.API.STREAM.UPDATE.$MQTT_msgs", update, cases[i].limit));
+        c = log_in(0, 'p', false);
+        for (const char *byte = "12345"; *byte != '\0'; byte++) {
+            publish(c, TO("t", 1), *byte, 1);
+            sim_server_run(servers[0], *byte == '3' ? 2 * SECOND : 0);
+        }
+        sim_server_run(servers[0], 65 * SECOND);
+        CU_ASSERT_TRUE(has_logged(cases[i].logged) && receives(log_in(0, 's', true), cases[i].arrives));
+        if (cases[i].servers == 1) {
+            c = sim_peer_new(servers[0], 8222);
+            sim_client_send(c, "GET /varz HTTP/1.0\r\n\r\n");
+            sim_client_expect(c, "\"midge_mqtt_dropped_msgs\": 3");
+        }
+        end();
+    }
 }
 
 static void offline_sessions_collect_again_after_their_stream_was_deleted(void)
@@ -737,6 +781,7 @@ static void a_session_keeps_its_queue_if_it_cannot_have_its_consumers(void)
 }
 
 static const struct unit_test tests[] = {
+    UNIT_TEST(the_messages_that_a_limit_of_the_stream_takes_are_reported),
     UNIT_TEST(a_server_that_has_lost_the_session_leaves_no_consumer),
     UNIT_TEST(a_crash_during_an_unsubscribe_leaves_no_consumer),
     UNIT_TEST(a_slow_reader_gives_way_in_a_store_that_is_nearly_full),

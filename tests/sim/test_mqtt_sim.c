@@ -5,6 +5,7 @@
 #include "mqtt/retained.h"
 #include "sim/mqtt_fleet_sim.h"
 #include "sim/mqtt_sim.h"
+#include "sim/mqtt_slow_sim.h"
 #include "unit.h"
 
 enum { SEEDS = 8, SEARCHED_SEEDS = 40 };
@@ -178,7 +179,16 @@ static void faults_of_fleets_are_found(void)
     CU_ASSERT(sim_seeds_find_bug(&bug, ORDER_IGNORED, MQTT_FLEET_CELLS, mqtt_fleet_sim));
 }
 
+/* Each kind of holder on a single server, and a queue whose leader steps down. */
+static void slow_subscribers_give_way_in_a_full_store(void)
+{
+    static const uint64_t seeds[] = {1, 3, 5, 12};
+    for (size_t i = 0; i < sizeof seeds / sizeof seeds[0]; i++)
+        CU_ASSERT_PTR_NULL(mqtt_slow_sim(seeds[i], NULL));
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(slow_subscribers_give_way_in_a_full_store),
     UNIT_TEST(test_histories),
     UNIT_TEST(fleets_work_on_every_topology),
     UNIT_TEST(a_stale_replica_does_not_confirm_the_retained_index),

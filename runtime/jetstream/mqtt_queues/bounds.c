@@ -6,12 +6,11 @@
 #include <midge/quote.h>
 #include <stdio.h>
 
-#define LOG_INTERVAL (60 * QUEUES_TICK)
-#define GROUP_GRACE  (2 * QUEUES_TICK) /* in which the members of an idle group can start on a burst */
-#define USAGE_DELAY  (5 * QUEUES_TICK) /* until other servers have reported what they freed */
-#define DISK_DELAY   (2 * QUEUES_TICK) /* until the store has deleted its empty files */
-#define ROUND_PAUSE  (2 * QUEUES_MS)
-#define VAIN_PAUSE   (100 * QUEUES_MS)
+#define GROUP_GRACE (2 * QUEUES_TICK) /* in which the members of an idle group can start on a burst */
+#define USAGE_DELAY (5 * QUEUES_TICK) /* until other servers have reported what they freed */
+#define DISK_DELAY  (2 * QUEUES_TICK) /* until the store has deleted its empty files */
+#define ROUND_PAUSE (2 * QUEUES_MS)
+#define VAIN_PAUSE  (100 * QUEUES_MS)
 
 enum { SENT_MAX = 1 << 22 }; /* messages that a ring lists after one that is not acknowledged */
 
@@ -50,7 +49,7 @@ bool queue_log_drops(struct queues *t, struct queue *q)
              (unsigned long long)q->dropped, q->drop_reason);
     t->sink.warn(t->sink.ctx, line);
     q->logged = q->dropped;
-    q->log_at = t->now + LOG_INTERVAL;
+    q->log_at = t->now + QUEUES_LOG_INTERVAL;
     return true;
 }
 
@@ -168,7 +167,7 @@ enum store_rc queue_trim(struct queues *t, struct queue *q)
         if (rc != STORE_OK || q->listed == 0)
             return rc;
         const struct queue_item *item = queue_item_at(q, 0);
-        bool expired = queue_item_has_expired(t, q, item);
+        bool expired = item->seq <= t->term.evicted || queue_item_has_expired(t, q, item);
         const char *reason = expired ? NULL : exceeded(t, q, exempt(t, q));
         if (!expired && reason == NULL)
             return STORE_OK;

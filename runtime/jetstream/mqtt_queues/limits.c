@@ -2,6 +2,8 @@
  * would remove the queues' entries. The leader applies them here to the messages of topics alone. */
 #include "jetstream/mqtt_queues/queues_private.h"
 
+#include <stdio.h>
+
 #define AUDIT_DELAY (10 * QUEUES_TICK)
 
 /* Returns the totals of the stream without its entries. Obsolete entries count with the average size. */
@@ -33,6 +35,74 @@ enum store_rc queues_check_limits(const struct queues *t, uint64_t size)
     const struct store_state st = topic_totals(t);
     return exceeded(c, st.msgs + 1, st.bytes + size);
 }
+
+/* ---- reporting what the limits take ---- */
+
+struct loss {
+    struct queues *queues;
+    uint64_t seq;
+    slice subject;
+    bool is_counted;
+};
+
+/* A message that was sent is lost only if its client does not acknowledge it. */
+static bool count_loss(void *loss, void *filter)
+{
+    struct loss *l = loss;
+    const struct queue_filter *f = filter;
+    struct queue *q = f->queue;
+    struct queue_reader *r = &q->reader;
+    if (q->last_lost == l->seq || !queue_filter_holds(f, l->seq, l->subject) ||
+        (q->group != NULL && l->seq <= q->group->delivered))
+        return true;
+    l->is_counted = true;
+    l->queues->budget--;
+    q->last_lost = l->seq;
+    q->drop_reason = "a limit of " QUEUES_STREAM " is reached";
+    if (r->sent > 0 && l->seq <= queue_item_at(q, r->sent - 1)->seq) {
+        r->in_doubt++;
+        r->last_in_doubt = l->seq > r->last_in_doubt ? l->seq : r->last_in_doubt;
+    } else {
+        queue_note_drop(l->queues, q);
+    }
+    return true;
+}
+
+/* The store applies max_msgs_per_subject itself. An evicted message that no queue holds has stayed in an
+ * interest stream for a consumer. */
+void queues_note_removal(struct queues *t, uint64_t seq, slice subject)
+{
+    const struct stream_config *c = stream_config(t->stream);
+    struct loss loss = {.queues = t, .seq = seq, .subject = subject};
+    bool is_evicted = seq <= t->term.evicting, failed = false;
+    if (t->state != QUEUES_SERVING || (!is_evicted && c->max_msgs_per_subject <= 0) ||
+        !slice_starts(subject, SLICE_LIT(QUEUES_TOPICS)))
+        return;
+    filter_index_each(t->term.filters, subject, count_loss, &loss, &failed);
+    if (!is_evicted)
+        return;
+    t->term.evicted = seq;
+    if (!loss.is_counted &&
+        (failed || (stream_consumer_count(t->stream) > 0 && c->retention == RETENTION_INTEREST))) {
+        t->term.taken_from_consumers++;
+        t->sink.dropped(t->sink.ctx);
+    }
+}
+
+void queues_log_evictions(struct queues *t)
+{
+    char line[200];
+    if (t->term.taken_from_consumers == 0 || t->now < t->term.log_evictions_at)
+        return;
+    snprintf(line, sizeof line,
+             "a limit of " QUEUES_STREAM " has removed %llu messages that its consumers needed",
+             (unsigned long long)t->term.taken_from_consumers);
+    t->sink.warn(t->sink.ctx, line);
+    t->term.taken_from_consumers = 0;
+    t->term.log_evictions_at = t->now + QUEUES_LOG_INTERVAL;
+}
+
+/* ---- evicting ---- */
 
 static void evict(struct queues *t, uint64_t seq)
 {

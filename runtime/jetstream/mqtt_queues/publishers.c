@@ -57,6 +57,14 @@ bool queues_publish(struct queues *t, const struct stream_publish *publish, int6
         queues_refuse(t, reply, QUEUE_UNAVAILABLE, QUEUE_OUT_OF_ORDER);
         return true;
     }
+    if (!is_home && !t->has_warned_of_retries) {
+        t->has_warned_of_retries = true;
+        t->sink.warn(
+            t->sink.ctx,
+            "messages of another domain or account arrive without retries, so sessions miss them "
+            "during an election or in a full store. To lose none, forward them through a stream: see "
+            "docs/mqtt-websocket.md");
+    }
     uint64_t before = stream_last_proposed(t->stream);
     bool taken = store(t, publish, is_home);
     if (stream_last_proposed(t->stream) > before && t->state != QUEUES_STALE)

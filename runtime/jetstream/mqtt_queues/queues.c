@@ -63,6 +63,8 @@ static void end_term(struct queues *t)
 {
     EACH_QUEUE(t, q)
     {
+        for (; q->reader.in_doubt > 0; q->reader.in_doubt--) /* The session discards what it has not sent. */
+            t->sink.dropped(t->sink.ctx);
         free(q->filters);
         free(q->ring);
         free(q->group);
@@ -150,6 +152,8 @@ static void on_stored(struct stream_holder *h, uint64_t seq, slice subject)
 static void on_removed(struct stream_holder *h, uint64_t seq, slice subject)
 {
     struct queues *t = of_holder(h);
+    if (seq != 0)
+        queues_note_removal(t, seq, subject);
     if (seq == 0 || seq == t->term.evicting)
         t->term.evicting = 0;
     if (seq != 0 && !is_entry(subject))
@@ -279,6 +283,7 @@ static void tick(struct queues *t)
     }
     queues_expire_links(t);
     queues_find_groups(t);
+    queues_log_evictions(t);
     queues_forget_publishers(t);
     warn_of_older_servers(t);
 }

@@ -26,7 +26,8 @@
 #define QUEUES_TICK (1000 * QUEUES_MS)
 /* A reader or group gives way in a full store if it makes no progress for so long, or is behind for so long.
  */
-#define QUEUES_STUCK_AFTER (30 * QUEUES_TICK)
+#define QUEUES_STUCK_AFTER  (30 * QUEUES_TICK)
+#define QUEUES_LOG_INTERVAL (60 * QUEUES_TICK) /* between two reports of the same loss */
 
 enum {
     QUEUES_BATCH = 64,           /* messages of one read from the store */
@@ -120,7 +121,8 @@ struct queue {
     bool has_paused;
     bool is_pruning; /* a limit has started its count, so messages expire even if they were sent before */
 
-    uint64_t excess; /* bytes that it must give up because the store is nearly full */
+    uint64_t excess;    /* bytes that it must give up because the store is nearly full */
+    uint64_t last_lost; /* the last of its messages that the stream's limits have taken */
     uint64_t dropped, logged;
     int64_t log_at;
     const char *drop_reason;
@@ -164,10 +166,14 @@ struct queues_term {
     int64_t tick_at, release_at, retry_at, audit_at, warn_at, forget_at;
     uint64_t entries, entry_bytes; /* the entries in the stream; the sum of the queues' `entry_size` */
     uint64_t oldest;               /* no message of a topic has a lower sequence */
-    uint64_t evicting;    /* the last message that the stream's limits have taken, until it has left; or 0 */
-    int64_t evict_at;     /* when max_age takes the next message; 0: never */
-    bool has_named_older; /* the log has named a server that does not know queues */
-    bool must_audit;      /* there was a bulk removal */
+    uint64_t evicting; /* the last message that the stream's limits have taken, until it has left; or 0 */
+    int64_t evict_at;  /* when max_age takes the next message; 0: never */
+    /* The messages that the stream's limits have taken from consumers, and that the log has yet to report. */
+    uint64_t taken_from_consumers;
+    uint64_t evicted; /* the last message that they have removed; its loss is counted */
+    int64_t log_evictions_at;
+    bool has_named_older;   /* the log has named a server that does not know queues */
+    bool must_audit;        /* there was a bulk removal */
     bool must_find_entries; /* ... which may have taken entries */
     int64_t spares_until; /* Until then retention keeps everything, because damage may have taken an entry; 0:
                              not. */
@@ -187,6 +193,7 @@ struct queues {
     struct queues_sink sink;
     enum queues_state state;
     bool has_entries, must_look; /* the stream may have entries; that is to be checked */
+    bool has_warned_of_retries;  /* the log has reported messages that nothing would retry */
     bool kept_blindly;           /* retention has asked about a message while the entries were not read */
     slice domain;
     uint32_t store;
@@ -309,6 +316,10 @@ bool queues_make_room(struct queues *, uint64_t bytes);
 
 /* Removes the oldest messages that exceed the stream's limits. Returns like queues_load. */
 enum store_rc queues_evict(struct queues *);
+/* Counts a message that has left the stream as dropped, if a limit has taken it from its holders. */
+void queues_note_removal(struct queues *, uint64_t seq, slice subject);
+/* Logs what those limits have taken from consumers, if that is due. Queues log their own losses. */
+void queues_log_evictions(struct queues *);
 /* Returns the limit of a stream with discard new that a message of this size would exceed, or STORE_OK. */
 enum store_rc queues_check_limits(const struct queues *, uint64_t size);
 
