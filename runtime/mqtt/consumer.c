@@ -160,7 +160,7 @@ static void on_record(struct mqtt_session *s, void *ctx, struct mqtt_js_response
     struct mqtt_feed *f = ctx;
     const slice record = answer->message.data, name = slice_str(f->consumer->durable);
     (void)s;
-    if (answer->has_message ? memmem(slice_ptr(record), record.len, name.ptr, name.len) == NULL
+    if (answer->has_message ? memmem(slice_ptr(record), record.len, slice_ptr(name), name.len) == NULL
                             : answer->outcome == MQTT_ABSENT)
         ask(f, "CD", "DELETE", SLICE_EMPTY, on_orphan_deleted);
     else

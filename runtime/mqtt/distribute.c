@@ -183,6 +183,8 @@ static void retain(const struct mqtt_publisher *s, const struct mqtt_publication
     }
     if (p->payload.len > 0)
         mqtt_sync_own(s->account->sync, s->loop, subject);
+    else if (hdr.len > 0 && codec_out_ok(&hdr))
+        mqtt_sync_own_removal(s->account->sync, subject, codec_out_slice(&hdr));
     if (hdr.len == 0 || !codec_out_ok(&hdr))
         fail_for_memory(s, a);
     else

@@ -1,3 +1,4 @@
+#include "mqtt/clock.h"
 #include "mqtt/reaper.h"
 #include "mqtt/relay.h"
 #include "mqtt/session_private.h"
@@ -6,8 +7,11 @@
 #include "store/format/hash.h"
 #include <stdlib.h>
 
-#define END_TIMEOUT (2 * MQTT_SECOND)
-#define END_POLL    (MQTT_SECOND / 500)
+#define END_TIMEOUT       (2 * MQTT_SECOND)
+#define END_TIMEOUT_ALONE (5 * MQTT_SECOND) /* Only a slow disk can be the cause then, and no lost quorum. \
+                                             */
+#define END_POLL     (MQTT_SECOND / 500)
+#define END_POLL_MAX (MQTT_SECOND / 10)
 
 void mqtt_hash(slice name, char out[MQTT_HASH + 1])
 {
@@ -130,13 +134,22 @@ static void check_end(void *ctx)
     /* On other loops a will only passes from its session to the reaper, so this order misses none. */
     for (const struct mqtt_account *a = mqtt_first_account(h); a != NULL; a = a->next)
         open += mqtt_reaper_wills(a->reaper) + mqtt_relay_pending(a->relay);
-    if (open < e->open) {
-        e->open = open;
-        e->deadline = e->loop->now + END_TIMEOUT;
-    }
-    if (open == 0 || e->loop->now >= e->deadline ||
-        !net_arm(e->loop, &e->timer, e->loop->now + END_POLL, check_end, h))
-        e->done(e->ctx);
+    /* All sessions take their steps together, so none may finish for long. A pause of the process is no wait.
+     */
+    int64_t waited = e->loop->now - e->checked_at;
+    bool progressed = atomic_exchange(&h->has_progressed, false) || open < e->open;
+    e->idle = progressed ? 0 : e->idle + (waited < END_POLL_MAX ? waited : END_POLL_MAX);
+    e->open = open < e->open ? open : e->open;
+    e->checked_at = e->loop->now;
+    if (open > 0 && e->idle < (h->alone ? END_TIMEOUT_ALONE : END_TIMEOUT) &&
+        net_arm(e->loop, &e->timer, e->loop->now + END_POLL, check_end, h))
+        return;
+    if (open > 0)
+        log_wrn(h->clients->log,
+                "Stopping before %u MQTT sessions, wills and messages are stored. Their wills can be "
+                "published again",
+                open);
+    e->done(e->ctx);
 }
 
 void mqtt_host_end(struct mqtt_host *h, struct net_loop *l, void (*done)(void *ctx), void *ctx)
@@ -156,6 +169,7 @@ void mqtt_loop_stop(struct mqtt_host *h, struct net_loop *l)
     if (l->index == 0) {
         net_disarm(l, &h->end.timer);
         net_disarm(l, &h->discovery);
+        mqtt_clock_stop(h);
     }
     for (struct mqtt_account *a = mqtt_first_account(h); l->index == 0 && a != NULL; a = a->next) {
         mqtt_reaper_stop(a->reaper);

@@ -61,6 +61,11 @@ struct mqtt_stamp mqtt_stamp_of(slice hdr)
     return (struct mqtt_stamp){slice_first(value, DOMAIN_HASH), time};
 }
 
+bool mqtt_stamp_is_later(struct mqtt_stamp a, struct mqtt_stamp b)
+{
+    return a.time != b.time ? a.time > b.time : b.domain.len > 0 && slice_cmp(a.domain, b.domain) > 0;
+}
+
 /* As servers before 2.10 store them: JSON, without headers. */
 struct old_retained {
     slice msg;

@@ -43,6 +43,9 @@ struct mqtt_stamp {
 };
 struct mqtt_stamp mqtt_stamp_of(slice hdr);
 
+/* Returns whether the first stamp is the later one. The domain decides between equal times. */
+bool mqtt_stamp_is_later(struct mqtt_stamp a, struct mqtt_stamp b);
+
 /* Decodes a message of the retained stream, also in the JSON form of Go servers before 2.10. Returns NULL
  * when it is malformed or a removal marker, and on allocation failure. */
 struct mqtt_message *mqtt_message_of_retained(slice subject, slice hdr, slice data);

@@ -63,7 +63,8 @@ void mqtt_host_reloaded(struct mqtt_host *h, const struct mqtt_settings *setting
 void mqtt_loop_reloaded(struct mqtt_host *h, struct net_loop *l);
 
 /* [first loop, before the loops stop] Closes all MQTT sessions, and calls `done` when they and the waiting
- * wills are saved, or none has been for two seconds. A second call does nothing. */
+ * wills are saved, or JetStream has served none for two seconds, on a single server five. A second call does
+ * nothing. */
 void mqtt_host_end(struct mqtt_host *h, struct net_loop *l, void (*done)(void *ctx), void *ctx);
 
 /* [each loop, after its last connection has closed] Fails the loop's pending JetStream requests. */

@@ -406,11 +406,18 @@ struct mqtt_host {
     struct net_timer discovery; /* [first loop] */
     size_t discovered;          /* the index of the next account that it looks at */
     struct mqtt_waiter prepare; /* of mqtt_host_prepare */
+    struct mqtt_clock {
+        struct net_timer timer;
+        int64_t offset; /* of the wall clock from the monotonic one at the last tick, at most */
+        /* When the next tick counts as late, or 0; and when one last was. */
+        _Atomic int64_t late_from, late_at;
+    } clock;                    /* clock.h */
+    atomic_bool has_progressed; /* JetStream has served a closing session since the last poll of `end` */
     struct mqtt_ending {
         struct net_timer timer;
         struct net_loop *loop;
-        int64_t deadline;
-        unsigned open; /* sessions and waiting wills at the last progress */
+        int64_t checked_at, idle; /* the last poll, and the time without progress until then */
+        unsigned open;            /* sessions and waiting wills at the last progress */
         void (*done)(void *ctx);
         void *ctx;
     } end; /* of mqtt_host_end */

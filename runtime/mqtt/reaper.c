@@ -1,5 +1,6 @@
 #include "mqtt/reaper.h"
 
+#include "mqtt/clock.h"
 #include "mqtt/retained.h"
 #include "mqtt/session_private.h"
 #include "mqtt/sync.h"
@@ -7,7 +8,6 @@
 #include <stdlib.h>
 
 #define TICK        (2 * MQTT_SECOND)
-#define TICK_SLACK  (MQTT_SECOND / 2) /* A later tick means that the process has stood still. */
 #define RETRY       (2 * MQTT_SECOND)
 #define PEER_DEAD   (20 * MQTT_SECOND) /* without a reply to a probe */
 #define PEER_FORGET (86400 * MQTT_SECOND)
@@ -65,8 +65,6 @@ struct mqtt_reaper {
     unsigned busy;       /* watches that are being read */
     int64_t started_at, swept_at;
     int64_t cut_off_at; /* when a probe of the store last failed */
-    /* When the next tick counts as late, or 0; and when one last was. */
-    _Atomic int64_t late_from, late_at;
     bool rescan, stopped;
     /* What the scan has judged the records by. */
     bool uses_queues;
@@ -496,9 +494,7 @@ static void on_tick(void *ctx)
     struct mqtt_reaper *r = ctx;
     if (r->loop->now - r->tick.at > TICK) /* This process has stood still. */
         r->cut_off_at = r->loop->now;
-    if (r->late_from != 0 && r->loop->now > r->late_from)
-        r->late_at = r->loop->now;
-    r->late_from = r->loop->now + TICK + TICK_SLACK;
+    mqtt_clock_start(r->account->host);
     r->rescan |= follow_settings(r);
     mqtt_link_tick(r->account, r->loop);
     start_scan(r);
@@ -627,12 +623,6 @@ void mqtt_reaper_release_wills(struct mqtt_reaper *r)
     }
 }
 
-bool mqtt_reaper_has_stood_still(const struct mqtt_reaper *r, int64_t since, int64_t now)
-{
-    int64_t late_from = r->late_from; /* The tick writes it after `late_at`. */
-    return (late_from != 0 && now > late_from) || r->late_at > since;
-}
-
 unsigned mqtt_reaper_wills(const struct mqtt_reaper *r)
 {
     return atomic_load(&r->wills);
@@ -641,7 +631,6 @@ unsigned mqtt_reaper_wills(const struct mqtt_reaper *r)
 void mqtt_reaper_stop(struct mqtt_reaper *r)
 {
     r->stopped = true;
-    r->late_from = 0;
     net_disarm(r->loop, &r->tick);
     for (struct watch *w = table_item_after(&r->watches, NULL); w != NULL;
          w = table_item_after(&r->watches, &w->link)) {

@@ -18,9 +18,6 @@ struct mqtt_reaper *mqtt_reaper_new(struct mqtt_account *a);
 void mqtt_reaper_start(struct mqtt_reaper *r);
 /* [the first loop, when the host is ending] Begins to publish the wills that no other server can take. */
 void mqtt_reaper_release_wills(struct mqtt_reaper *r);
-/* Returns whether this process has stood still between `since` and `now`, which are monotonic. It notices
- * every pause of 2.5 seconds or more, and some shorter ones. */
-bool mqtt_reaper_has_stood_still(const struct mqtt_reaper *r, int64_t since, int64_t now);
 /* Returns the number of wills that wait in memory. */
 unsigned mqtt_reaper_wills(const struct mqtt_reaper *r);
 /* [the first loop] Stops the reaper. */

@@ -283,8 +283,9 @@ bool mqtt_record_write(struct mqtt_session *s, struct codec_out *out)
     codec_json_put_string(&w, "id", slice_str(s->id));
     if (s->lifecycle.clean)
         codec_json_put_bool(&w, "clean", true);
-    if (delivers || s->lifecycle.clean || s->client == NULL || mqtt_is_v5(s->client) || s->has_will ||
-        mqtt_session_expiry(s) > 0) {
+    /* Another server requests a handover only if the record has a lifecycle. */
+    if (!s->account->host->alone || delivers || s->lifecycle.clean || s->client == NULL ||
+        mqtt_is_v5(s->client) || s->has_will || mqtt_session_expiry(s) > 0) {
         put_unless_zero(&w, "expiry", s->lifecycle.expiry);
         put_unless_zero(&w, "created", s->lifecycle.created);
         put_unless_zero(&w, "connected", s->lifecycle.connected);

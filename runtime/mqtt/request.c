@@ -19,6 +19,7 @@ enum { API_OPEN_MAX = 256, WRITES_OPEN_MAX = 8192, BYTES_PER_WEIGHT = 8192, CONS
 
 #define SILENCE_PER_WEIGHT (MQTT_SECOND / 20)
 #define REFUSAL_PAUSE      (MQTT_SECOND / 100)
+#define REFUSAL_DOUBT      MQTT_SECOND
 #define REPLY_MAX          ((uint64_t)128 << 20)
 
 enum {
@@ -339,6 +340,25 @@ static bool calls_for_retry(struct mqtt_pending_request *call, const struct mqtt
     return retries;
 }
 
+/* With a remote store, the refusal of a message may be that of another domain beyond the same link. Keeps
+ * such a reply for the timer, so that the PubAck of the account's own stream can overrule it, and returns
+ * true. */
+static bool defers_refusal(struct mqtt_pending_request *call, const struct mqtt_reply *r)
+{
+    struct mqtt_js_response answer;
+    if (!call->account->store_is_remote || !is_kind(call, "MS") || is_repeated_here(call) ||
+        slice_starts(r->data, SLICE_LIT("{\"stream\"")))
+        return false;
+    mqtt_parse_response(r, &answer);
+    bool is_refusal = answer.outcome == MQTT_FULL || answer.outcome == MQTT_REFUSED;
+    free(answer.memory);
+    if (!is_refusal || call->error.len > 0)
+        return is_refusal;
+    buf_slice(&call->error, r->data);
+    return call->error.len > 0 &&
+           net_arm(call->loop, &call->timer, call->loop->now + REFUSAL_DOUBT, on_timer, call);
+}
+
 /* Returns whether the reply is complete. After a lost part the request is repeated. */
 static bool add_part(struct mqtt_pending_request *call, const struct came *k)
 {
@@ -359,6 +379,8 @@ static void take_reply(struct mqtt_pending_request *call, const struct came *k)
         return;
     const struct mqtt_reply r = {.data = k->total > 0 ? buf_view(&call->parts) : slice_make(k->data, k->len),
                                  .repeated = call->attempts > 1};
+    if (defers_refusal(call, &r))
+        return;
     if (!calls_for_retry(call, &r)) {
         finish(call, &r);
         return;

@@ -333,6 +333,7 @@ static void end_load(struct mqtt_retained *r)
 {
     struct mqtt_matches removed;
     r->loading = false;
+    mqtt_sync_note_load(r->account->sync);
     remove_if(r, was_not_loaded, r, &removed);
     if (removed.count > 0)
         log_wrn(r->account->host->clients->log,
@@ -463,6 +464,25 @@ static struct mqtt_message *decode(struct mqtt_account *a, slice subject, const 
     return copy;
 }
 
+/* Returns a reference to a value or removal that has lost its place to an earlier one of another domain, or
+ * may have: the index's, or `m` if a write of this server follows it in the stream. Otherwise returns NULL.
+ * The lock is held. */
+static struct mqtt_message *find_crossed(struct mqtt_retained *r, const struct mqtt_node *n,
+                                         struct mqtt_message *m)
+{
+    if (r->account->sync == NULL || m == NULL || m->seq <= r->reloaded_for)
+        return NULL;
+    struct mqtt_message *known = n->message;
+    for (size_t i = 0; i < 2 && known == NULL; i++) {
+        const struct mqtt_node *removal = find_node(r->removed[i], m->subject);
+        known = removal != NULL ? removal->message : NULL;
+    }
+    if (known != NULL && known->time >= m->time && mqtt_sync_outranks(known, m))
+        return mqtt_message_ref(known);
+    bool is_overtaken = (n->storing > 0 || m->seq < n->seq) && mqtt_sync_is_foreign(r->account->sync, m->hdr);
+    return is_overtaken ? mqtt_message_ref(m) : NULL;
+}
+
 /* The lock is held. */
 static void note_delivery(struct mqtt_retained *r, const struct codec_ack_reply *ack, int64_t now)
 {
@@ -504,6 +524,7 @@ static enum delivery_verdict take(struct delivery_service *s, struct delivery *d
     struct mqtt_node *n = slice_eq_str(ack.consumer, r->consumer) ? mqtt_tree_make(r->root, subject) : NULL;
     bool is_news =
         n != NULL && n->storing == 0 && ack.stream_seq > n->seq && ack.stream_seq > r->reloaded_for;
+    struct mqtt_message *crossed = n != NULL ? find_crossed(r, n, copy) : NULL;
     if (n != NULL) {
         apply(r, n, ack.stream_seq, m->data.len > 0 ? copy : NULL);
         set_removal(r, subject, m->data.len > 0 ? NULL : copy);
@@ -512,6 +533,8 @@ static enum delivery_verdict take(struct delivery_service *s, struct delivery *d
     pthread_mutex_unlock(&r->lock);
     if (n == NULL)
         mqtt_message_drop(copy);
+    if (crossed != NULL)
+        mqtt_sync_defend(r->account->sync, crossed);
     if (is_news)
         mqtt_sync_announce(r->account->sync, d, subject, m);
     if (m->data.len == 0 && (mqtt_retained_is_from_here(r->account->host, m->hdr) ||

@@ -185,6 +185,8 @@ static void answer_request(const struct request *r, const struct mqtt_reply *rep
 {
     struct mqtt_js_response answer;
     mqtt_parse_response(reply, &answer);
+    if (!answer.has_error && r->session->client != NULL && r->session->account->host->ending)
+        r->session->account->host->has_progressed = true;
     r->fn(r->session, r->ctx, &answer);
     free(answer.memory);
     mqtt_session_settle(r->session);

@@ -440,6 +440,9 @@ bool mqtt_write(struct mqtt_session *s, struct mqtt_message *m, unsigned flags, 
 int64_t mqtt_writes_stall(const struct mqtt_session *s);
 /* Returns whether the session holds so many unconfirmed bytes that its client must wait. */
 bool mqtt_writes_are_many(const struct mqtt_session *s);
+/* Call this when another server has taken the session without a handover. Logs a retained message that may be
+ * stored after those of the client's new connection. */
+void mqtt_writes_warn_of_takeover(const struct mqtt_session *s);
 /* Makes the next step wait until all writes have ended. */
 void mqtt_writes_await(struct mqtt_session *s);
 

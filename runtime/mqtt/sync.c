@@ -3,6 +3,7 @@
 
 #include "mqtt/relay.h"
 #include "mqtt/session_private.h"
+#include <midge/subject.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -15,6 +16,7 @@
 #define PEER_FORGET (MQTT_SECOND * 7 * 86400)
 
 enum { PEERS_MAX = 65536, WANTS_MAX = 65536, OWN_WANTS_MAX = WANTS_MAX / 2, WATCHED_MAX = 1024 };
+enum { RENEWAL_STEP = 1024 }; /* values or wants in one turn */
 
 /* ---- stamps ---- */
 
@@ -44,6 +46,23 @@ bool mqtt_sync_is_foreign(const struct mqtt_sync *y, slice hdr)
     return y != NULL && domain.len > 0 && !slice_eq_str(domain, y->domain);
 }
 
+bool mqtt_sync_outranks(const struct mqtt_message *a, const struct mqtt_message *b)
+{
+    const struct mqtt_stamp x = mqtt_stamp_of(a->hdr), z = mqtt_stamp_of(b->hdr);
+    return x.domain.len > 0 && z.domain.len > 0 && !slice_eq(x.domain, z.domain) && mqtt_stamp_is_later(x, z);
+}
+
+void mqtt_sync_warn_of_will(const struct mqtt_sync *y, slice subject, int64_t connected)
+{
+    struct mqtt_message *m = y != NULL ? mqtt_retained_find(y->account->retained, subject) : NULL;
+    if (m != NULL && m->time > connected && mqtt_sync_is_foreign(y, m->hdr))
+        log_limited_key(y->account->host->clients->log, LOG_WRN, SLICE_LIT("mqtt late will"),
+                        "MQTT account \"%.*s\": a late will replaces the retained value of another domain on "
+                        "\"%.*s\". Its device may have moved there",
+                        LOG_SLICE(y->account->account->name), LOG_SLICE(subject));
+    mqtt_message_drop(m);
+}
+
 void sync_put_lines(slice hdr, struct mqtt_stamp stamp, struct byte_buf *out)
 {
     char room[MQTT_NAME];
@@ -67,10 +86,11 @@ void mqtt_sync_announce(struct mqtt_sync *y, struct delivery *d, slice subject, 
         d->depth + 1 == DELIVERY_DEPTH_MAX)
         return;
     y->has_news = y->is_hub;
-    /* A value that this domain could not store comes back. Its subscribers get it from the publisher. */
-    if (slice_eq_str(mqtt_stamp_of(stored->hdr).domain, y->domain))
-        return;
     bool is_queued = slice_starts(stored->hdr, SLICE_LIT(MQTT_SYNCED_HEAD SYNC_QUEUED));
+    /* A value that this domain could not store comes back. Its subscribers get it from the publisher. */
+    if (slice_eq_str(mqtt_stamp_of(stored->hdr).domain, y->domain) && !is_queued &&
+        !slice_starts(stored->hdr, SLICE_LIT(MQTT_SYNCED_HEAD SYNC_RESTORED)))
+        return;
     struct origin from = {.from = FROM_INTERNAL, .mqtt_copy = MQTT_COPY_STORED}; /* if the header has a QoS */
     buf_slice(&hdr, slice_str(is_queued ? "NATS/1.0\r\nNmqtt-Pub:1\r\n" : "NATS/1.0\r\n"));
     buf_slice(&hdr, SLICE_LIT(MQTT_RETAIN_LINE));
@@ -234,8 +254,8 @@ uint64_t mqtt_sync_want(struct mqtt_sync *y, struct net_loop *l, slice filter)
     return ticket;
 }
 
-/* Makes or renews the want for the topic of an own value. It leaves half of the table to filters. The next
- * renewal repairs an allocation failure. The lock is held. */
+/* Makes or renews the want for the topic of an own value. It leaves half of the table to filters. A later
+ * renewal makes a want that is missing. The lock is held. */
 static void want_own(struct mqtt_sync *y, struct net_loop *l, slice topic)
 {
     struct byte_buf subject = {0};
@@ -244,8 +264,8 @@ static void want_own(struct mqtt_sync *y, struct net_loop *l, slice topic)
     struct mqtt_want *w = subject.failed ? NULL : table_get(&y->wants, buf_view(&subject));
     if (w != NULL)
         w->used_at = l->now;
-    else if (y->wants.count < OWN_WANTS_MAX)
-        want(y, l, topic);
+    else if (y->wants.count >= OWN_WANTS_MAX || want(y, l, topic) == 0)
+        y->has_own_wants = false;
     buf_free(&subject);
 }
 
@@ -256,6 +276,12 @@ void mqtt_sync_own(struct mqtt_sync *y, struct net_loop *l, slice topic)
     pthread_mutex_lock(&y->lock);
     want_own(y, l, topic);
     pthread_mutex_unlock(&y->lock);
+}
+
+void mqtt_sync_note_load(struct mqtt_sync *y)
+{
+    if (y != NULL)
+        y->has_own_wants = false;
 }
 
 bool mqtt_sync_has_fetched(const struct mqtt_sync *y, uint64_t ticket)
@@ -286,32 +312,61 @@ static void note_want(void *adoption, struct sub *sub)
     buf_slice(&a->filters, filter);
 }
 
+/* The next three functions take one step of a renewal, and return whether their part is done. The lock is
+ * held.
+ */
+
 /* Adds the wants that $MQTT_msgs has made for its queues, so that pulls also serve offline sessions. The next
- * renewal repairs an allocation failure. The lock is held. */
-static void adopt_wants(struct mqtt_sync *y)
+ * renewal repairs an allocation failure. */
+static bool adopt_wants(struct mqtt_sync *y)
 {
     struct adoption a = {.sync = y};
-    struct sublist_scan scan = {0};
-    while (sublist_scan_step(y->account->account->sublist, &scan, SUBLIST_COVERED,
-                             SLICE_LIT(MQTT_RETAINED_PREFIX ">"), note_want, &a)) {
-    }
+    bool more = sublist_scan_step(y->account->account->sublist, &y->renewal.scan, SUBLIST_COVERED,
+                                  SLICE_LIT(MQTT_RETAINED_PREFIX ">"), note_want, &a);
     for (struct byte_reader r = byte_reader_of(buf_view(&a.filters));
          !a.filters.failed && reader_left(&r) > 0;)
         want(y, y->loop, take_bytes(&r, take_uv(&r)));
     buf_free(&a.filters);
+    return !more;
 }
 
-/* Renews the wants of the values that were published here. The lock is held. */
-static void want_own_values(struct mqtt_sync *y)
+static bool is_own_value(const struct mqtt_sync *y, const struct mqtt_message *m)
 {
-    struct mqtt_matches all = {.count = 0};
-    mqtt_retained_collect(y->account->retained, SLICE_LIT(">"), &all);
-    for (size_t i = 0; i < all.count; i++) {
-        const struct mqtt_message *m = all.items[i];
-        if (!sync_is_removal(m) && !mqtt_sync_is_foreign(y, m->hdr))
+    return !sync_is_removal(m) && !mqtt_sync_is_foreign(y, m->hdr);
+}
+
+/* Makes the wants of the values that were published here before the start, or found no room in the table. */
+static bool want_own_values(struct mqtt_sync *y)
+{
+    struct mqtt_matches *all = &y->renewal.values;
+    for (unsigned n = 0; n < RENEWAL_STEP && all->count > 0; n++) {
+        struct mqtt_message *m = all->items[--all->count];
+        if (is_own_value(y, m))
             want_own(y, y->loop, m->subject);
+        mqtt_message_drop(m);
     }
-    mqtt_matches_free(&all);
+    return all->count == 0;
+}
+
+static bool renew_if_own(void *sync, struct table_link *link)
+{
+    struct mqtt_sync *y = sync;
+    struct mqtt_want *w = CONTAINER_OF(link, struct mqtt_want, item.link);
+    slice topic = slice_from(w->item.key, sizeof MQTT_RETAINED_PREFIX - 1);
+    if (w->used_at >= y->renewal.before || !codec_subject_is_literal(topic))
+        return true;
+    struct mqtt_message *m = mqtt_retained_find(y->account->retained, topic);
+    if (is_own_value(y, m))
+        w->used_at = y->loop->now;
+    mqtt_message_drop(m);
+    return true;
+}
+
+/* Renews the wants that are about to end, if their topic still has a value that was published here. */
+static bool renew_own_wants(struct mqtt_sync *y)
+{
+    size_t budget = RENEWAL_STEP;
+    return table_sweep_some(&y->wants, &y->renewal.cursor, &budget, renew_if_own, y);
 }
 
 /* Deletes the copies of other domains' values that no want matches. The lock is held. */
@@ -339,28 +394,65 @@ static void evict_copies(struct mqtt_sync *y)
         y->full_at = y->loop->now;
 }
 
-/* While the store lacks room, a want ends as soon as no session renews it, and its values go with it. */
-static void renew_wants(struct mqtt_sync *y)
+/* Returns whether a renewal is due, and starts it. While the store lacks room, a want ends as soon as no
+ * session renews it, and its values go with it. */
+static bool start_renewal(struct mqtt_sync *y)
 {
-    struct net_loop *l = y->loop;
-    bool is_full = y->full_at != 0 && l->now - y->full_at < WANT_RENEW / 2;
-    bool is_loading = mqtt_retained_loading(y->account->retained, l->now);
-    if (y->renewed_at != 0 && l->now - y->renewed_at < (is_full ? FULL_RENEW : WANT_RENEW) &&
+    int64_t now = y->loop->now;
+    bool is_full = y->full_at != 0 && now - y->full_at < WANT_RENEW / 2;
+    bool is_loading = mqtt_retained_loading(y->account->retained, now);
+    if (y->renewed_at != 0 && now - y->renewed_at < (is_full ? FULL_RENEW : WANT_RENEW) &&
         (is_loading || !y->renewed_during_load))
-        return;
+        return false;
+    y->renewal = (struct sync_renewal){.part = RENEWAL_ADOPT,
+                                       .is_full = is_full,
+                                       .before = is_full ? y->renewed_at - MQTT_SECOND : now - WANT_LINGER};
+    pthread_mutex_lock(&y->lock);
+    bool collects = y->wants.count < OWN_WANTS_MAX && !atomic_exchange(&y->has_own_wants, true);
+    pthread_mutex_unlock(&y->lock);
+    if (collects)
+        mqtt_retained_collect(y->account->retained, SLICE_LIT(">"), &y->renewal.values);
     y->renewed_during_load = is_loading;
+    return true;
+}
+
+/* The lock is held. */
+static void end_renewal(struct mqtt_sync *y)
+{
+    if (y->renewal.values.failed)
+        y->has_own_wants = false;
+    mqtt_matches_free(&y->renewal.values);
+    mqtt_wants_expire(&y->wants, y->account->account, &y->loop->reader, y->renewal.before);
+    if (y->renewal.is_full)
+        evict_copies(y);
+    y->renewed_at = y->loop->now;
+    y->renewal.part = RENEWAL_NONE;
+}
+
+/* Takes a step of the renewal, if one is due, and returns whether more follow. The first renewal takes all
+ * steps at once, so that no want of a client gets among the inherited ones. */
+static bool renew_wants(struct mqtt_sync *y)
+{
+    static bool (*const steps[])(struct mqtt_sync *) = {
+        [RENEWAL_ADOPT] = adopt_wants, [RENEWAL_MAKE] = want_own_values, [RENEWAL_KEEP] = renew_own_wants};
+    struct sync_renewal *r = &y->renewal;
+    if (r->part == RENEWAL_NONE && !start_renewal(y))
+        return false;
     pthread_mutex_lock(&y->lock);
     bool is_first = y->renewed_at == 0 && y->serial == 0;
-    adopt_wants(y);
-    want_own_values(y);
+    for (bool goes_on = true; goes_on && r->part != RENEWAL_END;) {
+        bool is_done = steps[r->part](y);
+        r->part += is_done;
+        goes_on = is_done || is_first;
+    }
     y->inherited = is_first ? y->serial : y->inherited;
-    mqtt_wants_expire(&y->wants, y->account->account, &l->reader,
-                      is_full ? y->renewed_at - MQTT_SECOND : l->now - WANT_LINGER);
-    if (is_full)
-        evict_copies(y);
+    bool has_ended = r->part == RENEWAL_END;
+    if (has_ended)
+        end_renewal(y);
     pthread_mutex_unlock(&y->lock);
-    y->renewed_at = l->now;
-    mqtt_signal_all(y->account, MQTT_SIGNAL_WANTS, 0);
+    if (has_ended)
+        mqtt_signal_all(y->account, MQTT_SIGNAL_WANTS, 0);
+    return !has_ended;
 }
 
 /* While no link is up, the choice between all and the wants stays as it is. */
@@ -431,7 +523,7 @@ static void turn(void *ctx)
     if (y->stopped || l->stopping)
         return;
     if (y->is_edge)
-        renew_wants(y);
+        polls = renew_wants(y);
     if (l->now >= y->survey_at) {
         y->survey_at = l->now + (y->is_hub ? MQTT_SECOND : MQTT_SECOND / 4);
         if (listen_to_peers(y))
@@ -577,6 +669,7 @@ bool mqtt_sync_new(struct mqtt_account *a)
     y->service.take = take;
     y->kick.fn = run_kick;
     y->account = a;
+    y->self.sync = y;
     y->loop = &h->clients->loops->loops[0];
     y->is_edge = s->is_edge;
     y->is_hub = s->is_hub;
@@ -610,6 +703,7 @@ void mqtt_sync_free(struct mqtt_sync *y)
     for (struct sync_peer *p = table_item_after(&y->peers, NULL); p != NULL;
          p = table_item_after(&y->peers, &p->item))
         end_exchanges(p);
+    mqtt_matches_free(&y->renewal.values);
     table_free_items(&y->peers);
     table_free_items(&y->wants);
     table_free_items(&y->everything);

@@ -11,6 +11,7 @@
 #ifndef MQTT_SYNC_H
 #define MQTT_SYNC_H
 
+#include "mqtt/message.h"
 #include "mqtt/mqtt_private.h"
 
 /* How long a SUBSCRIBE waits for the hub's values. mqtt_sync_announce sends those that come later. */
@@ -29,6 +30,8 @@ uint64_t mqtt_sync_want(struct mqtt_sync *y, struct net_loop *l, slice filter);
 /* [loop l] Notes that this server retains a value on the topic. An edge server then follows the topic too,
  * because it would otherwise miss a removal, and offer the value to its hub again. */
 void mqtt_sync_own(struct mqtt_sync *y, struct net_loop *l, slice topic);
+/* [any] Notes that the index has been loaded, and may have more such values. Takes no lock. */
+void mqtt_sync_note_load(struct mqtt_sync *y);
 /* [any] Returns whether the hub's values for the filters up to this ticket are stored, or cannot be had now.
  */
 bool mqtt_sync_has_fetched(const struct mqtt_sync *y, uint64_t ticket);
@@ -39,6 +42,18 @@ bool mqtt_sync_needs_markers(const struct mqtt_sync *y);
 void mqtt_sync_stamp(const struct mqtt_sync *y, slice subject, struct codec_out *hdr);
 /* [any] Returns whether the headers have the stamp of another domain. */
 bool mqtt_sync_is_foreign(const struct mqtt_sync *y, slice hdr);
+/* [any] Returns whether the two values or removals are of different domains, and the first is the later one.
+ */
+bool mqtt_sync_outranks(const struct mqtt_message *a, const struct mqtt_message *b);
+/* [any] Stores the value or removal again if one that it outranks has taken its place, as when the writes of
+ * two domains cross on their link. Takes the reference. The log reports it if too many wait for that. */
+void mqtt_sync_defend(struct mqtt_sync *y, struct mqtt_message *m);
+/* [any] Does that for a removal that this server is writing. The index never sees one that is replaced at
+ * once.
+ */
+void mqtt_sync_own_removal(struct mqtt_sync *y, slice subject, slice hdr);
+/* [any] Logs that a will is about to replace a value that another domain has written since `connected`. */
+void mqtt_sync_warn_of_will(const struct mqtt_sync *y, slice subject, int64_t connected);
 /* [within the delivery of `stored`] Sends a value that a pull has brought to this server's MQTT subscribers,
  * which have missed it too, and has the peers notified. Does nothing for other values. */
 void mqtt_sync_announce(struct mqtt_sync *y, struct delivery *d, slice subject, const struct message *stored);

@@ -20,8 +20,10 @@
 
 /* One of these may follow MQTT_SYNCED_HEAD in a pulled value. It tells each server how to announce the value.
  */
-#define SYNC_FETCHED "Nmqtt-Synced-As:fetched\r\n" /* It is an old value that a new filter has asked for. */
-#define SYNC_QUEUED  "Nmqtt-Synced-As:queued\r\n"  /* It is a change, and gets a copy in $MQTT_msgs. */
+#define SYNC_FETCHED  "Nmqtt-Synced-As:fetched\r\n"  /* It is an old value that a new filter has asked for. */
+#define SYNC_QUEUED   "Nmqtt-Synced-As:queued\r\n"   /* It is a change, and gets a copy in $MQTT_msgs. */
+#define SYNC_RESTORED "Nmqtt-Synced-As:restored\r\n" /* It has QoS 0, and an earlier value had replaced it. \
+                                                      */
 
 enum { SYNC_PAGE = 256, SYNC_FILTERS = 256 };
 enum { SYNC_MORE = 1, SYNC_WHOLE = 2 /* the answer lists all that matches */ };
@@ -75,6 +77,7 @@ struct mqtt_sync {
     pthread_mutex_t lock; /* guards the next two */
     struct table wants;
     uint64_t serial;
+    atomic_bool has_own_wants; /* every value that was published here has a want */
     uint64_t inherited; /* The wants up to this serial are from before the start, so their values count as
                            changes. */
     _Atomic uint64_t fetched; /* the lowest `known` of the hubs that answer */
@@ -83,9 +86,20 @@ struct mqtt_sync {
     struct net_task kick;
     struct net_timer timer;
     struct table peers;
+    struct sync_peer self;   /* counts the writes of mqtt_sync_defend, and has no link */
+    atomic_uint defended;    /* values that wait in mqtt_sync_defend */
     struct table everything; /* the one want of an edge server whose hub does not answer */
     struct sub *subs[3];
     atomic_uint watched; /* live writes of peers that have yet to be looked up in the index */
+    /* A renewal of the wants takes its parts in this order, in steps of a bounded size. */
+    struct sync_renewal {
+        enum { RENEWAL_NONE, RENEWAL_ADOPT, RENEWAL_MAKE, RENEWAL_KEEP, RENEWAL_END } part;
+        bool is_full;
+        int64_t before; /* The wants that were last used before this time end. */
+        struct sublist_scan scan;
+        struct mqtt_matches values; /* that may lack a want */
+        uint64_t cursor;            /* in the table of wants */
+    } renewal;
     int64_t renewed_at, survey_at;
     int64_t full_at;    /* when the store last had no room for a pulled value; 0: never */
     atomic_uint losses; /* counts the messages that were dropped on allocation failure */

@@ -11,8 +11,9 @@
 #define RETRY_PAUSE    (5 * MQTT_SECOND)
 #define FULL_PAUSE     (2 * RETRY_PAUSE) /* in which an edge server evicts its unused copies */
 #define COPY_SETTLED   (5 * MQTT_SECOND) /* after which the hub has stored a value that it has passed on */
+#define DEFENCE_PAUSE  (MQTT_SECOND / 2)
 
-enum { PREFIX = sizeof MQTT_RETAINED_PREFIX - 1 };
+enum { PREFIX = sizeof MQTT_RETAINED_PREFIX - 1, DEFENCE_LOOKS = 60, DEFENDED_MAX = 8192 };
 
 /* ---- storing ---- */
 
@@ -156,6 +157,11 @@ bool sync_is_removal(const struct mqtt_message *m)
     return m == NULL || (m->payload.len == 0 && !m->partial);
 }
 
+static bool differs(const struct mqtt_message *m, const struct mqtt_message *old)
+{
+    return sync_is_removal(m) ? !sync_is_removal(old) : old == NULL || !slice_eq(old->payload, m->payload);
+}
+
 /* Returns whether the value or removal was published with QoS 1 or 2, by the last hex digit of its flags. */
 static bool has_qos(const struct mqtt_message *m)
 {
@@ -177,7 +183,9 @@ static void import(struct sync_peer *p, struct mqtt_message *m, int64_t time, co
     }
     *i = (struct import){
         .peer = p, .message = m, .kind = "", .follows_marker = old != NULL && sync_is_removal(old)};
-    if (p->pull.is_first && !sync_is_removal(m))
+    if (p == &p->sync->self)
+        i->kind = has_qos(m) ? SYNC_QUEUED : SYNC_RESTORED;
+    else if (p->pull.is_first && !sync_is_removal(m))
         i->kind = SYNC_FETCHED;
     else if (!p->pull.is_first && has_qos(m) && mqtt_sync_is_foreign(p->sync, m->hdr))
         i->kind = SYNC_QUEUED;
@@ -186,6 +194,16 @@ static void import(struct sync_peer *p, struct mqtt_message *m, int64_t time, co
     if (!write_import(i, old != NULL ? old->seq : 0))
         end_import(i, MQTT_PASSING);
 }
+
+static void warn_of_conflict(const struct mqtt_sync *y, slice subject, const char *outcome)
+{
+    log_limited_key(y->account->host->clients->log, LOG_WRN, slice_str(outcome),
+                    "MQTT account \"%.*s\": two domains have written the retained topic \"%.*s\". %s",
+                    LOG_SLICE(y->account->account->name), LOG_SLICE(subject), outcome);
+}
+
+#define CLOCKS_DECIDE "The value that is later by their clocks stays"
+#define MAY_DIFFER    "Their values may differ until the next write"
 
 /* The write will pass the account's mappings, as the live one would have. */
 void sync_on_value(struct sync_peer *p, const struct mqtt_message *m)
@@ -202,14 +220,108 @@ void sync_on_value(struct sync_peer *p, const struct mqtt_message *m)
     if (old == NULL && mqtt_retained_is_from_here(p->sync->account->host, m->hdr) &&
         mqtt_sync_is_foreign(p->sync, m->hdr))
         return;
-    bool differs =
-        sync_is_removal(m) ? !sync_is_removal(old) : old == NULL || !slice_eq(old->payload, m->payload);
     if (old != NULL)
         old->seen = p->pull.id;
-    if (differs && (old == NULL || stamp.time > old->time))
+    if (differs(m, old) && (old == NULL || stamp.time > old->time || mqtt_sync_outranks(m, old))) {
+        if (old != NULL && mqtt_sync_is_foreign(p->sync, m->hdr) &&
+            slice_eq_str(mqtt_stamp_of(old->hdr).domain, p->sync->domain))
+            warn_of_conflict(p->sync, old->subject, CLOCKS_DECIDE);
         import(p, mqtt_message_new(m->subject, m->hdr, m->payload, 0), stamp.time, old);
+    }
     mqtt_message_drop(old);
 }
+
+/* ---- writes that have crossed ---- */
+
+/* Each domain stores its own write first and the other's second, so the two would swap their values. The
+ * domain that is left with the earlier one stores the later one again. */
+struct defence {
+    struct net_task task;
+    struct mqtt_sync *sync;
+    struct mqtt_message *message;
+    unsigned looks;
+};
+
+static void end_defence(struct defence *d)
+{
+    d->sync->defended--;
+    mqtt_message_drop(d->message);
+    free(d);
+}
+
+/* Starts a write if the value has to be stored again. Returns whether another look is needed, because that
+ * write or one of a client may change the topic. */
+static bool defend(struct mqtt_sync *y, const struct mqtt_message *m)
+{
+    struct byte_buf subject = {0};
+    struct mqtt_message *old = NULL;
+    buf_slice(&subject, SLICE_LIT(MQTT_RETAINED_PREFIX));
+    buf_slice(&subject, m->subject);
+    bool failed = subject.failed;
+    bool is_beaten = !failed && find_mapped(y, buf_view(&subject), &old) && old != NULL &&
+                     slice_eq(old->subject, m->subject) && mqtt_sync_outranks(m, old) && differs(m, old);
+    if (is_beaten && old->seq != 0 && !m->partial) {
+        warn_of_conflict(y, m->subject, CLOCKS_DECIDE);
+        import(&y->self, mqtt_message_new(buf_view(&subject), m->hdr, m->payload, 0), m->time, old);
+    }
+    mqtt_message_drop(old);
+    buf_free(&subject);
+    return failed || is_beaten;
+}
+
+static void look_again(void *ctx, const struct mqtt_reply *unused)
+{
+    struct defence *d = ctx;
+    struct mqtt_sync *y = d->sync;
+    (void)unused;
+    if (!y->stopped && (d->looks++ == 0 || defend(y, d->message))) {
+        if (d->looks <= DEFENCE_LOOKS && mqtt_pause(y->account, y->loop, DEFENCE_PAUSE, look_again, d, NULL))
+            return;
+        warn_of_conflict(y, d->message->subject, MAY_DIFFER);
+    }
+    end_defence(d);
+}
+
+static void run_defence(struct net_task *task, struct net_loop *l)
+{
+    (void)l;
+    look_again(CONTAINER_OF(task, struct defence, task), NULL);
+}
+
+/* Takes the reference, unless it returns false because too many wait or on allocation failure. */
+static bool post_defence(struct mqtt_sync *y, struct mqtt_message *m)
+{
+    struct defence *d = y->defended < DEFENDED_MAX ? malloc(sizeof *d) : NULL;
+    if (d == NULL)
+        return false;
+    *d = (struct defence){.task = {.fn = run_defence}, .sync = y, .message = m};
+    y->defended++;
+    net_post(y->loop, &d->task);
+    return true;
+}
+
+void mqtt_sync_defend(struct mqtt_sync *y, struct mqtt_message *m)
+{
+    if (post_defence(y, m))
+        return;
+    warn_of_conflict(y, m->subject, MAY_DIFFER);
+    mqtt_message_drop(m);
+}
+
+/* Hardly any removal crosses a write, so a burst of them causes no warning and leaves room for real
+ * conflicts. */
+void mqtt_sync_own_removal(struct mqtt_sync *y, slice subject, slice hdr)
+{
+    struct mqtt_message *m =
+        y != NULL && y->defended < DEFENDED_MAX / 2 ? mqtt_message_new(subject, hdr, SLICE_EMPTY, 0) : NULL;
+    if (m == NULL)
+        return;
+    m->time = mqtt_stamp_of(hdr).time;
+    if (!post_defence(y, m))
+        mqtt_message_drop(m);
+}
+
+/* ---- values that the hub no longer has ---- */
 
 /* An edge server's copy of a value that its only hub does not list was removed there. The marker is older
  * than the value, which can therefore come back. Removes a page of such copies. */

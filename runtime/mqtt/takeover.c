@@ -3,14 +3,14 @@
  * Between two midge servers the new one requests a handover, so that the old one saves the packet ids first.
  * If that times out, or one of the two is a Go server, the old server sees the ack of the new record and
  * closes. */
+#include "mqtt/clock.h"
 #include "mqtt/reaper.h"
 #include "mqtt/session_private.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#define HANDOVER_TIMEOUT MQTT_SECOND
-#define PREFIX           "$MQTT.JSA."
+#define PREFIX "$MQTT.JSA."
 
 /* ---- signals to an open session ---- */
 
@@ -49,6 +49,7 @@ void mqtt_session_check_takeover(struct mqtt_session *s)
     if (!s->bound || s->remote_seq <= s->seq)
         return;
     s->abandoned = true;
+    mqtt_writes_warn_of_takeover(s);
     evict(s, true);
 }
 
@@ -145,7 +146,7 @@ void mqtt_session_request_handover(struct mqtt_session *s)
     const struct mqtt_request q = {.kind = "HR",
                                    .subject = slice_str(subject),
                                    .body = slice_str(s->account->token),
-                                   .timeout = HANDOVER_TIMEOUT};
+                                   .timeout = MQTT_HANDOVER_TIMEOUT};
     mqtt_session_request(s, &q, on_handover, NULL);
 }
 

@@ -5,6 +5,7 @@
  * A crash in between repeats the will. */
 #include "codec/bytes.h"
 #include "mqtt/session_private.h"
+#include "mqtt/sync.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -153,8 +154,11 @@ void mqtt_will_settle(struct mqtt_session *s)
                                              .session = s,
                                              .is_named = true};
     const struct user *u = w->configured ? configured_user(s->account->host->clients, w) : NULL;
-    if (!w->configured || (u != NULL && permissions_publish(u->permissions, NULL, w->subject)))
+    if (!w->configured || (u != NULL && permissions_publish(u->permissions, NULL, w->subject))) {
+        if (w->retain)
+            mqtt_sync_warn_of_will(s->account->sync, w->subject, s->lifecycle.connected);
         publish_as(&publisher, w);
+    }
     drop_will(s);
 }
 

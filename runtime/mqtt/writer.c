@@ -13,7 +13,8 @@
 
 #include "base/list.h"
 #include "client/urls.h"
-#include "mqtt/reaper.h"
+#include "mqtt/clock.h"
+#include "mqtt/retained.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -32,10 +33,10 @@ struct write {
     mqtt_written_fn *fn;
     void *ctx;
     uint64_t seq; /* when it has ended; 0: with MQTT_CONFLICT */
-    int64_t full_until;
+    int64_t since, full_until;
     uint32_t number;
     unsigned flags;
-    bool has_ended, was_refused;
+    bool was_sent, has_ended, was_refused;
 };
 
 struct mqtt_writer {
@@ -73,8 +74,8 @@ static int64_t retry_timeout_of(const struct write *x)
 /* A will needs no check, because its session may have ended and its record decides who publishes it. */
 static bool may_be_stale(const struct mqtt_session *s, unsigned flags)
 {
-    return !s->account->host->alone && s->claimed && !(flags & MQTT_WRITE_WILL) &&
-           mqtt_reaper_has_stood_still(s->account->reaper, s->owned_at, s->loop->now);
+    return s->claimed && !(flags & MQTT_WRITE_WILL) &&
+           mqtt_has_stood_still(s->account->host, s->owned_at, s->loop->now);
 }
 
 static bool send_write(struct write *x)
@@ -88,7 +89,19 @@ static bool send_write(struct write *x)
         .kind = "MS", .subject = m->subject, .hdr = m->hdr, .body = m->payload, .handle = &x->call};
     if ((x->flags & MQTT_WRITE_ORDERED) && order.store != 0)
         q.hash = queue_order_write(&order, text);
+    x->was_sent = true;
     return mqtt_send_request(s->account, s->loop, &q, on_reply, x);
+}
+
+static void warn_of_late_value(const struct write *x)
+{
+    const struct mqtt_account *a = x->writer->session->account;
+    slice subject = slice_from(x->message->subject, sizeof MQTT_RETAINED_PREFIX - 1);
+    log_limited_key(
+        a->host->clients->log, LOG_WRN, SLICE_LIT("mqtt late value"),
+        "MQTT account \"%.*s\": the retained value on \"%.*s\" was delayed on its way to the store, and "
+        "may replace a newer one if its client has moved to another server",
+        LOG_SLICE(a->account->name), LOG_SLICE(subject));
 }
 
 /* Takes back the attempts of the writes after the first. */
@@ -113,6 +126,13 @@ static void end_first(struct mqtt_writer *w, const struct mqtt_js_response *answ
     w->progress_at = w->tried_at = now_of(w);
     if (x->flags & MQTT_WRITE_ORDERED)
         w->session->confirmed = x->number;
+    /* The reply to the write can come before the news of the takeover, and after the request for a handover.
+     */
+    if ((x->flags & MQTT_WRITE_REPLACES) && x->was_sent && w->session->is_wanted &&
+        !w->session->account->host->alone && now_of(w) - x->since >= MQTT_HANDOVER_TIMEOUT)
+        warn_of_late_value(x);
+    if (answer->outcome == MQTT_DONE && w->session->account->host->ending)
+        w->session->account->host->has_progressed = true;
     x->fn(x->ctx, x->message, answer);
     mqtt_message_drop(x->message);
     free(x);
@@ -305,8 +325,13 @@ bool mqtt_write(struct mqtt_session *s, struct mqtt_message *m, unsigned flags, 
     struct write *x = m == NULL ? NULL : malloc(sizeof *x);
     struct mqtt_writer *w = x == NULL ? NULL : s->writer != NULL ? s->writer : new_writer(s);
     if (w != NULL) {
-        *x = (struct write){
-            .writer = w, .message = m, .fn = fn, .ctx = ctx, .number = s->numbered + 1, .flags = flags};
+        *x = (struct write){.writer = w,
+                            .message = m,
+                            .fn = fn,
+                            .ctx = ctx,
+                            .since = s->loop->now,
+                            .number = s->numbered + 1,
+                            .flags = flags};
         w->stalled |= may_be_stale(s, flags);
     }
     if (w == NULL || (!w->stalled && !send_write(x))) {
@@ -334,6 +359,16 @@ bool mqtt_writes_are_many(const struct mqtt_session *s)
 {
     return mqtt_writes_wait(s->account, s->loop) ||
            (s->writer != NULL && s->writer->bytes > (s->writer->stalled ? STALLED_MAX : BYTES_MAX));
+}
+
+void mqtt_writes_warn_of_takeover(const struct mqtt_session *s)
+{
+    for (const struct write *x = s->writer != NULL ? s->writer->first : NULL; x != NULL; x = x->next) {
+        if ((x->flags & MQTT_WRITE_REPLACES) && x->was_sent) {
+            warn_of_late_value(x);
+            return;
+        }
+    }
 }
 
 void mqtt_writes_await(struct mqtt_session *s)

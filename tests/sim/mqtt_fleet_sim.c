@@ -370,7 +370,7 @@ static void retain_beside_a_frozen_server(struct fleet *f, unsigned refuge)
                                                .topic = SLICE_LIT("s/door"),
                                                .payload = SLICE_LIT("stale,")});
     d->conn = NULL;
-    pass(f, 5 * SECOND / 2); /* The server can miss a shorter pause. */
+    pass(f, (int64_t)sched_below(f->sched, 3 * SECOND));
     retain(f, refuge, "open,", "on");
     sim_server_stall(f->servers[f->victim], SIM_STALL_NONE);
     pass(f, 15 * SECOND);
@@ -450,6 +450,32 @@ static void end_fault(struct fleet *f)
         arrive(f, PUMP, f->victim, SLICE_EMPTY);
 }
 
+/* Two domains write one retained topic at about the same time. Either value may stay, but the same in both.
+ */
+static void cross_writes(struct fleet *f)
+{
+    const slice filter = SLICE_LIT("\0\1x\0");
+    char first[sizeof f->retained];
+    struct device *writers[] = {arrive(f, PUMP, 0, filter), arrive(f, LOST_PUMP, f->count - 1, filter)};
+    for (uint64_t n = 2 + sched_below(f->sched, 4); n > 0; n--) {
+        const char value = (char)('0' + n);
+        put_publish(writers[n % 2],
+                    (struct codec_mqtt_publish){.qos = (uint8_t)sched_below(f->sched, 2),
+                                                .retain = true,
+                                                .packet_id = (uint16_t)n,
+                                                .topic = SLICE_LIT("x"),
+                                                .payload = slice_make(&value, sched_chance(f->sched, 0.8))});
+        sim_server_run(f->servers[0], (int64_t)sched_below(f->sched, MS / 5));
+    }
+    pass(f, 3 * SECOND);
+    f->retained[0] = '\0';
+    arrive(f, VISITOR, 0, filter);
+    pass(f, 3 * STEP);
+    memcpy(first, f->retained, sizeof first);
+    for (unsigned i = 1; i < f->count; i++)
+        expect_retained(f, i, filter, first);
+}
+
 static void play(struct fleet *f)
 {
     char last[8];
@@ -497,6 +523,8 @@ static void play(struct fleet *f)
     }
     if (f->wills[LOST_PUMP] != (f->fault <= CRASH) || f->wills[PUMP] != (f->fault == STOP))
         violate(f, "the lost pump has %u wills, and the other %u", f->wills[LOST_PUMP], f->wills[PUMP]);
+    if (!share_domain(f, 0, f->count - 1))
+        cross_writes(f);
 }
 
 static const char *config_of(void *fleet, unsigned server)

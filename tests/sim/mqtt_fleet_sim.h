@@ -9,7 +9,7 @@
  * - All messages arrive, for the first time in their order, and with QoS 2 only once.
  * - No connection gets a packet twice, and a passing fault closes none on another server.
  * - A new subscriber gets the current retained values: at once in the publisher's domain, and in others after
- * the link has returned.
+ * the link has returned. Two domains that write one topic at once end with the same value.
  * - The will of a pump that stays away arrives once, and no will of a device that is back.
  *
  * Single-threaded; the seed determines the run. */

@@ -319,7 +319,7 @@ static void a_frozen_server_stores_nothing_for_a_client_that_has_moved_on(void)
         struct sim_client *old = log_in(2, id, false);
         sim_server_stall(servers[2], SIM_STALL_PROCESS);
         sim_client_put(old, SLICE_LIT("\x33\6\0\1t\0\1o"));
-        sim_server_run(servers[0], 5 * SECOND / 2); /* The server can miss a shorter pause. */
+        sim_server_run(servers[0], (id - 'a') % 4 * SECOND / 2 + SECOND / 100);
         if (moves)
             publish(log_in(1, id, true), TO("t", 1, .retain = true), 'n', 1);
         sim_server_stall(servers[2], SIM_STALL_NONE);
@@ -358,7 +358,208 @@ static void a_link_to_a_server_without_sessions_closes_without_that_warning(void
     end();
 }
 
+/* Each write is stored in its own domain before the link delivers the other. An empty value is a removal. */
+static void writes_that_cross_on_the_link_leave_the_later_value_in_both_domains(void)
+{
+    static const char *const values[][2] = {{"1", "2"}, {"", "2"}, {"1", ""}};
+    for (unsigned i = 0; i < 6; i++) {
+        struct sim_client *publishers[2], *watchers[2];
+        const char *const *value = values[i / 2];
+        open_hub_and_edge(publishers);
+        for (unsigned k = 0; k < 2; k++)
+            NEED(exchange(watchers[k] = log_in(k, 'w', false), SUBSCRIBE_T, SUBACK));
+        silence_link(true);
+        for (unsigned k = 0; k < 2; k++)
+            publish(publishers[(i + k) % 2], TO("t", 1, .retain = true), value[k][0], strlen(value[k]));
+        silence_link(false);
+        sim_server_run(servers[0], 5 * SECOND);
+        for (unsigned k = 0; k < 2; k++) {
+            CU_ASSERT_TRUE(exchange(publishers[k], SUBSCRIBE_T, SUBACK) && receives(publishers[k], value[1]));
+            CU_ASSERT_TRUE(i >= 2 || receives(watchers[k], k == i ? "12" : "212"));
+        }
+        CU_ASSERT_TRUE(has_logged("two domains have written the retained topic \"t\""));
+        end();
+    }
+}
+
+static void a_value_that_the_clocks_discard_after_an_outage_is_logged(void)
+{
+    struct sim_client *publishers[2];
+    open_hub_and_edge(publishers);
+    publish(publishers[0], TO("t", 1, .retain = true), '0', 1);
+    publish(publishers[1], TO("t", 1, .retain = true), '1', 1);
+    sim_server_run(servers[0], 5 * SECOND);
+    CU_ASSERT_FALSE(has_logged("two domains"));
+    silence_link(true);
+    publish(publishers[1], TO("t", 1, .retain = true), '2', 1);
+    publish(publishers[0], TO("t", 1, .retain = true), '3', 1);
+    replace_link();
+    CU_ASSERT_TRUE(has_logged("two domains") && exchange(publishers[1], SUBSCRIBE_T, SUBACK) &&
+                   receives(publishers[1], "3"));
+    end();
+}
+
+#define CONNECT_WITH_WILL SLICE_LIT("\x10\x13\0\4MQTT\4\x2c\0\0\0\1d\0\1t\0\1w")
+
+static void a_late_will_that_replaces_the_value_of_another_domain_is_logged(void)
+{
+    for (int moves = 0; moves < 2; moves++) {
+        struct sim_client *publishers[2], *device;
+        open_hub_and_edge(publishers);
+        NEED(exchange(device = sim_peer_new(servers[1], MQTT_PORT), CONNECT_WITH_WILL,
+                      SLICE_LIT("\x20\2\0\0")));
+        publish(device, TO("t", 1, .retain = true), '1', 1);
+        sim_server_end(servers[1], SIM_END_KILL);
+        if (moves)
+            publish(log_in(0, 'd', false), TO("t", 1, .retain = true), '2', 1);
+        sim_server_again(servers[1], config);
+        sim_server_run(servers[0], 15 * SECOND);
+        CU_ASSERT_EQUAL(has_logged("a late will replaces"), moves);
+        end();
+    }
+}
+
+static void silence_third_server(bool silent)
+{
+    for (unsigned i = 0; i < 2; i++) {
+        sim_cut(sim_server_host(servers[2]), sim_server_host(servers[i]), silent);
+        sim_cut(sim_server_host(servers[i]), sim_server_host(servers[2]), silent);
+    }
+}
+
+static void a_value_that_was_in_flight_during_a_takeover_is_logged(void)
+{
+    grow_to(3);
+    struct sim_client *old = log_in(2, 'd', false);
+    NEED(exchange(old, SLICE_LIT("\x82\6\0\1\0\1u\1"), SUBACK));
+    move_leader("$MQTT_msgs", 0);
+    move_leader("$MQTT_rmsgs", 0);
+    move_leader("$MQTT_sess", 0);
+    silence_third_server(true);
+    sim_client_put(old, SLICE_LIT("\x33\6\0\1t\0\1o"));
+    publish(log_in(0, 'd', true), TO("t", 1, .retain = true), 'n', 1);
+    silence_third_server(false);
+    sim_server_run(servers[0], 5 * SECOND);
+    CU_ASSERT_TRUE(has_logged("the retained value on \"t\" was delayed"));
+    end();
+}
+
+/* The hub keeps the sessions of a leaf node, and may lack the mqtt block that a relay needs. */
+static void messages_of_another_domain_that_nothing_retries_are_logged(void)
+{
+    for (int relays = 0; relays < 2; relays++) {
+        add_server("", JETSTREAM HUB);
+        if (relays) {
+            log_in(0, 'h', false);
+        } else {
+            char *block = strstr(config, "mqtt {");
+            memset(block, ' ', (size_t)(strstr(config, "jetstream") - block));
+            crash();
+        }
+        add_server("js_domain: hub", LINK);
+        add_server("", EDGE);
+        sim_server_run(servers[0], 3 * SECOND);
+        subscribe_and_leave(1, 's', SUBSCRIBE_T);
+        publish(log_in(2, 'p', false), TO("t", 1), '1', 1);
+        CU_ASSERT_TRUE(receives(log_in(1, 's', true), "1"));
+        CU_ASSERT_EQUAL(has_logged("arrive without retries"), !relays);
+        end();
+    }
+}
+
+/* The hub's disk is slow, so the refusal of the edge server always comes first. */
+static void a_full_edge_server_closes_no_publisher_of_another_leaf_node(void)
+{
+    add_server("", JETSTREAM HUB);
+    add_server("js_domain: hub", LINK);
+    add_server("", "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 100K, domain: site }\n" LINK);
+    sim_server_run(servers[0], 3 * SECOND);
+    NEED(exchange(log_in(2, 's', false), SUBSCRIBE_T, SUBACK));
+    struct sim_client *c = log_in(1, 'p', false);
+    uint8_t *packet = calloc(1, 200004);
+    memcpy(packet, (const uint8_t[]){0x33, 0xc0, 0x9a, 0x0c, 0, 1, 't', 0, 1}, 9);
+    sim_client_put(c, slice_make(packet, 200004));
+    for (int i = 0; i < 20 && sim_client_received(c).len == 0; i++) {
+        sim_server_stall(servers[0], SIM_STALL_JOBS);
+        sim_server_run(servers[0], SECOND / 2);
+        sim_server_stall(servers[0], SIM_STALL_NONE);
+        sim_server_run(servers[0], SECOND / 1000);
+    }
+    CU_ASSERT_TRUE(exchange(c, SLICE_EMPTY, PUBACK));
+    free(packet);
+    end();
+}
+
+/* The replies to logins in the other cluster would be lost for as long as the gateway dials the frozen
+ * server. */
+static void a_gateway_leaves_a_frozen_server_at_its_first_attempt(void)
+{
+    for (unsigned n = 1; n <= 3; n++)
+        add_server("",
+                   "ping_interval: \"1s\"\ncluster { name: %s, listen: \"10.0.0.%u:6222\", routes: [%s] }\n"
+                   "gateway { name: %s, listen: \"10.0.0.%u:7222\", gateways: [{name: a, url: "
+                   "\"nats://10.0.0.1:7222\"}, {name: b, urls: [\"nats://10.0.0.2:7222\", "
+                   "\"nats://10.0.0.3:7222\"]}] }",
+                   n == 1 ? "a" : "b", n, n == 3 ? "\"nats://10.0.0.2:6222\"" : "", n == 1 ? "a" : "b", n);
+    for (unsigned round = 0; round < 8; round++) {
+        char attempt[64];
+        sim_server_run(servers[0], 10 * SECOND);
+        NEED(fflush(log_file) == 0);
+        size_t from = log_size;
+        sim_server_stall(servers[1 + round % 2], SIM_STALL_PROCESS);
+        sim_server_run(servers[0], 10 * SECOND);
+        snprintf(attempt, sizeof attempt, "Connecting to explicit gateway \"b\" (10.0.0.%u:", 2 + round % 2);
+        CU_ASSERT_TRUE(fflush(log_file) == 0 && strstr(logged + from, attempt) == NULL);
+        CU_ASSERT_TRUE(round == 0 || strstr(logged + from, "Connecting to explicit gateway \"b\"") != NULL);
+        sim_server_stall(servers[1 + round % 2], SIM_STALL_NONE);
+    }
+    end();
+}
+
+static void a_forward_step_of_the_clock_is_logged(void)
+{
+    add_server("session_expiry: \"1h\"", JETSTREAM);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    sim_server_skew(servers[0], -60 * SECOND);
+    sim_server_run(servers[0], 5 * SECOND);
+    CU_ASSERT_FALSE(has_logged("stepped forward"));
+    sim_server_skew(servers[0], 7140 * SECOND);
+    sim_server_run(servers[0], 5 * SECOND);
+    CU_ASSERT_TRUE(has_logged("The clock has stepped forward by 7200 s, so MQTT sessions"));
+    end();
+}
+
+/* The disk, or the whole process, stands still during the stop. */
+static void a_slow_stop_publishes_a_will_once(void)
+{
+    for (enum sim_stall stall = SIM_STALL_JOBS; stall <= SIM_STALL_PROCESS; stall++) {
+        add_server("", JETSTREAM);
+        subscribe_and_leave(0, 's', SUBSCRIBE_T);
+        NEED(exchange(sim_peer_new(servers[0], MQTT_PORT), CONNECT_WITH_WILL, SLICE_LIT("\x20\2\0\0")));
+        sim_server_stall(servers[0], SIM_STALL_JOBS);
+        server_end(sim_server_core(servers[0]));
+        sim_server_run(servers[0], SECOND / 10);
+        sim_server_stall(servers[0], stall);
+        sim_server_run(servers[0], (stall == SIM_STALL_PROCESS ? 10 : 3) * SECOND);
+        sim_server_stall(servers[0], SIM_STALL_NONE);
+        sim_server_end(servers[0], SIM_END_STOP);
+        sim_server_again(servers[0], config);
+        sim_server_run(servers[0], 10 * SECOND);
+        CU_ASSERT_TRUE(receives(log_in(0, 's', true), "w"));
+        end();
+    }
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(writes_that_cross_on_the_link_leave_the_later_value_in_both_domains),
+    UNIT_TEST(a_value_that_the_clocks_discard_after_an_outage_is_logged),
+    UNIT_TEST(a_late_will_that_replaces_the_value_of_another_domain_is_logged),
+    UNIT_TEST(a_value_that_was_in_flight_during_a_takeover_is_logged),
+    UNIT_TEST(messages_of_another_domain_that_nothing_retries_are_logged),
+    UNIT_TEST(a_full_edge_server_closes_no_publisher_of_another_leaf_node),
+    UNIT_TEST(a_gateway_leaves_a_frozen_server_at_its_first_attempt),
+    UNIT_TEST(a_forward_step_of_the_clock_is_logged),
+    UNIT_TEST(a_slow_stop_publishes_a_will_once),
     UNIT_TEST(a_frozen_server_stores_nothing_for_a_client_that_has_moved_on),
     UNIT_TEST(the_loss_of_a_link_to_the_sessions_of_another_domain_is_logged),
     UNIT_TEST(a_link_to_a_server_without_sessions_closes_without_that_warning),
