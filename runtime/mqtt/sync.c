@@ -26,14 +26,25 @@ static slice stamp_line(struct mqtt_stamp stamp, char out[MQTT_NAME])
     return slice_str(out);
 }
 
+/* Returns the time, which differs between two calls even if the clock has not advanced. It follows a step
+ * back. */
+static int64_t unique_time(struct mqtt_sync *y)
+{
+    int64_t now = env_wall_ns(y->loop->env), last = y->stamped_at, time;
+    do
+        time = last >= now && last - now < MQTT_SECOND ? last + 1 : now;
+    while (!atomic_compare_exchange_weak(&y->stamped_at, &last, time));
+    return time;
+}
+
 /* A value is later than the one that it replaces, whatever the clocks say. */
-void mqtt_sync_stamp(const struct mqtt_sync *y, slice subject, struct codec_out *hdr)
+void mqtt_sync_stamp(struct mqtt_sync *y, slice subject, struct codec_out *hdr)
 {
     char line[MQTT_NAME];
     if (y == NULL)
         return;
     struct mqtt_message *old = mqtt_retained_find(y->account->retained, subject);
-    int64_t now = env_wall_ns(y->loop->env);
+    int64_t now = unique_time(y);
     if (old != NULL && old->time >= now && old->time < INT64_MAX)
         now = old->time + 1;
     mqtt_message_drop(old);

@@ -39,7 +39,7 @@ bool mqtt_sync_has_fetched(const struct mqtt_sync *y, uint64_t ticket);
 bool mqtt_sync_needs_markers(const struct mqtt_sync *y);
 
 /* [any] Appends the header line that stamps a new retained message. */
-void mqtt_sync_stamp(const struct mqtt_sync *y, slice subject, struct codec_out *hdr);
+void mqtt_sync_stamp(struct mqtt_sync *y, slice subject, struct codec_out *hdr);
 /* [any] Returns whether the headers have the stamp of another domain. */
 bool mqtt_sync_is_foreign(const struct mqtt_sync *y, slice hdr);
 /* [any] Returns whether the two values or removals are of different domains, and the first is the later one.

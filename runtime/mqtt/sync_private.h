@@ -20,10 +20,11 @@
 
 /* One of these may follow MQTT_SYNCED_HEAD in a pulled value. It tells each server how to announce the value.
  */
-#define SYNC_FETCHED  "Nmqtt-Synced-As:fetched\r\n"  /* It is an old value that a new filter has asked for. */
-#define SYNC_QUEUED   "Nmqtt-Synced-As:queued\r\n"   /* It is a change, and gets a copy in $MQTT_msgs. */
-#define SYNC_RESTORED "Nmqtt-Synced-As:restored\r\n" /* It has QoS 0, and an earlier value had replaced it. \
-                                                      */
+#define SYNC_FETCHED "Nmqtt-Synced-As:fetched\r\n" /* It is an old value that a new filter has asked for. */
+#define SYNC_QUEUED  "Nmqtt-Synced-As:queued\r\n"  /* It is a change, and gets a copy in $MQTT_msgs. */
+#define SYNC_RESTORED                                                                     \
+    "Nmqtt-Synced-As:restored\r\n" /* It has QoS 0, and an earlier value had replaced it. \
+                                    */
 
 enum { SYNC_PAGE = 256, SYNC_FILTERS = 256 };
 enum { SYNC_MORE = 1, SYNC_WHOLE = 2 /* the answer lists all that matches */ };
@@ -80,9 +81,10 @@ struct mqtt_sync {
     atomic_bool has_own_wants; /* every value that was published here has a want */
     uint64_t inherited; /* The wants up to this serial are from before the start, so their values count as
                            changes. */
-    _Atomic uint64_t fetched; /* the lowest `known` of the hubs that answer */
-    atomic_bool has_news;     /* a server of this domain has stored a pulled value */
-    atomic_bool kicked;       /* `kick` is posted */
+    _Atomic uint64_t fetched;   /* the lowest `known` of the hubs that answer */
+    _Atomic int64_t stamped_at; /* the time of the last stamp, before any correction for its predecessor */
+    atomic_bool has_news;       /* a server of this domain has stored a pulled value */
+    atomic_bool kicked;         /* `kick` is posted */
     struct net_task kick;
     struct net_timer timer;
     struct table peers;

@@ -249,6 +249,14 @@ static void end_defence(struct defence *d)
     free(d);
 }
 
+/* Several values of one topic can be defended at once, and an earlier one of the same domain may be stored
+ * first. Equal contents are replaced too, since their stamp would give way to a third value. */
+static bool must_replace(const struct mqtt_message *m, const struct mqtt_message *old)
+{
+    return mqtt_sync_outranks(m, old) ||
+           (m->time > old->time && slice_starts(old->hdr, SLICE_LIT(MQTT_SYNCED_HEAD)));
+}
+
 /* Starts a write if the value has to be stored again. Returns whether another look is needed, because that
  * write or one of a client may change the topic. */
 static bool defend(struct mqtt_sync *y, const struct mqtt_message *m)
@@ -259,7 +267,7 @@ static bool defend(struct mqtt_sync *y, const struct mqtt_message *m)
     buf_slice(&subject, m->subject);
     bool failed = subject.failed;
     bool is_beaten = !failed && find_mapped(y, buf_view(&subject), &old) && old != NULL &&
-                     slice_eq(old->subject, m->subject) && mqtt_sync_outranks(m, old) && differs(m, old);
+                     slice_eq(old->subject, m->subject) && must_replace(m, old);
     if (is_beaten && old->seq != 0 && !m->partial) {
         warn_of_conflict(y, m->subject, CLOCKS_DECIDE);
         import(&y->self, mqtt_message_new(buf_view(&subject), m->hdr, m->payload, 0), m->time, old);

@@ -165,6 +165,12 @@ static void a_member_with_a_full_disk_lets_the_meta_leader_reply_first(void)
     CU_ASSERT_PTR_NULL(mqtt_fleet_sim(2001937, NULL));
 }
 
+static void several_writes_that_cross_leave_one_value(void)
+{
+    CU_ASSERT_PTR_NULL(mqtt_fleet_sim(920245, NULL));
+    CU_ASSERT_PTR_NULL(mqtt_fleet_sim(920407, NULL));
+}
+
 /* Plays only the cells of a single server. */
 static const char *fleet_on_one_server(uint64_t seed, FILE *log)
 {
@@ -195,6 +201,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_refused_retained_message_is_delivered_once),
     UNIT_TEST(a_full_disk_after_an_election_closes_no_publisher),
     UNIT_TEST(a_member_with_a_full_disk_lets_the_meta_leader_reply_first),
+    UNIT_TEST(several_writes_that_cross_leave_one_value),
     UNIT_TEST(faults_of_fleets_are_found),
     UNIT_TEST(forgotten_messages_in_flight_are_found),
     UNIT_TEST(a_missing_pubrel_is_found),
