@@ -14,6 +14,7 @@ struct hardening {
     bool match_websocket_tls;
     bool map_wills;
     bool charge_wills;
+    bool limit_consumers;
 };
 
 #endif

@@ -29,7 +29,7 @@ struct rate_gate {
     int64_t burst_ns[LEVELS];
     unsigned reserved; /* the levels at which the waiting message has reserved its share */
     uint32_t size;     /* of that message */
-    bool draining, lifted;
+    bool draining, lifted, early;
     int64_t credit_ns;
     int64_t held_until;
     uint64_t waits;
@@ -226,12 +226,12 @@ static int64_t begin_wait(struct rate_gate *g, int64_t until, int64_t now)
 
 int64_t rate_gate_take(struct rate_gate *g, uint32_t size, int64_t now)
 {
-    if (g->lifted || atomic_load_explicit(&g->buckets->lifted, memory_order_relaxed)) {
+    bool lifted = g->lifted || atomic_load_explicit(&g->buckets->lifted, memory_order_relaxed);
+    int64_t latest = lifted ? INT64_MAX : now + g->credit_ns;
+    bool early = g->reserved > 0 && now < g->held_until;
+    if (lifted)
         atomic_fetch_add_explicit(&g->buckets->passed, g->waits > 0, memory_order_relaxed);
-        g->reserved = 0;
-        return 0;
-    }
-    if (now + g->credit_ns < g->held_until)
+    if (latest < g->held_until)
         return g->held_until;
     g->size = size;
     while (g->reserved < LEVELS) {
@@ -241,10 +241,12 @@ int64_t rate_gate_take(struct rate_gate *g, uint32_t size, int64_t now)
         latch_take(&g->buckets->lock);
         int64_t until = charge(bucket_of(g, level), &g->limits[level], size, now) - g->burst_ns[level];
         latch_release(&g->buckets->lock);
-        if (until > now + g->credit_ns)
+        if (until > latest)
             return begin_wait(g, until, now);
+        early |= until > now;
     }
     g->reserved = 0;
+    g->early |= early;
     return 0;
 }
 
@@ -300,6 +302,11 @@ void rate_gate_lift(struct rate_gate *g, int64_t now)
 bool rate_gate_has_credit(const struct rate_gate *g)
 {
     return g->credit_ns > 0;
+}
+
+bool rate_gate_passed_early(const struct rate_gate *g)
+{
+    return g != NULL && g->early;
 }
 
 bool rate_gate_is_holding(const struct rate_gate *g)

@@ -83,6 +83,8 @@ bool rate_gate_has_credit(const struct rate_gate *g);
 /* Lifts one connection's limits for good, because the server is about to close it. */
 void rate_gate_lift(struct rate_gate *g, int64_t now);
 
+/* Returns whether a message has passed before its time, on credit or after a lift. NULL is allowed. */
+bool rate_gate_passed_early(const struct rate_gate *g);
 /* Returns whether a message has reserved its share and not passed yet. NULL is allowed. */
 bool rate_gate_is_holding(const struct rate_gate *g);
 /* Returns whether a message has waited at any time after `since`. NULL is allowed. */

@@ -215,6 +215,9 @@ void client_close(struct client *c, enum close_reason why)
     c->reason = why;
     if (rate_gate_is_holding(c->principal.rate))
         client_log(c, LOG_WRN, "The input that waited for the rate limit is discarded");
+    if (rate_gate_passed_early(c->principal.rate))
+        client_log(c, LOG_WRN,
+                   "A backlog has passed the rate limit early, because the connection was ending");
     struct net_loop *l = c->conn.loop;
     net_disarm(l, &c->auth_timer);
     net_disarm(l, &c->ping_timer);

@@ -3,6 +3,7 @@
 #include "account/mapping.h"
 #include "account/reply_prefix.h"
 #include "account/share.h"
+#include "store/format/hash.h"
 
 #include <midge/headers.h>
 #include <midge/json.h>
@@ -215,6 +216,18 @@ bool targets_allowed(struct targets_check *c, const struct message *m)
 bool targets_is_dead_letter(slice hdr)
 {
     return header_of(hdr, DEAD_LETTER "Subject").len > 0;
+}
+
+bool targets_is_local_dead_letter(const struct message *m, slice account, slice domain)
+{
+    char hash[8];
+    if (!targets_is_dead_letter(m->hdr) || slice_starts(m->subject, SLICE_LIT("_INBOX")) ||
+        is_servers_inbox(m->subject))
+        return false;
+    slice named = header_of(m->hdr, DEAD_LETTER "Domain");
+    hash_name8(account, hash);
+    return slice_starts(header_of(m->hdr, "Nats-Msg-Id"), slice_make(hash, sizeof hash)) &&
+           (named.len == 0 || slice_eq(named, domain));
 }
 
 bool targets_allow_dead_letter(struct targets_check *c, slice hdr)

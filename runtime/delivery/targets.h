@@ -26,7 +26,10 @@ bool targets_allowed(struct targets_check *c, const struct message *m);
 /* A redrive puts a dead letter into its stream. Returns false if the headers claim to be one, unless the
  * publisher may both publish to its subject and request that redrive. */
 bool targets_allow_dead_letter(struct targets_check *c, slice hdr);
-/* Returns whether the headers make that claim. */
+/* Returns whether the message could be stored, and then be redriven in this account and JetStream domain. A
+ * delivery to an inbox cannot, and neither can the dead letter of a consumer elsewhere. */
+bool targets_is_local_dead_letter(const struct message *m, slice account, slice domain);
+/* Returns whether the headers claim to be those of a dead letter. */
 bool targets_is_dead_letter(slice hdr);
 
 #endif

@@ -248,6 +248,8 @@ static void catch_up(struct net_task *task, struct net_loop *l)
     atomic_store(&c->catch_up_posted, false);
     if (!claims_has_directory(c))
         return;
+    if (c->contact == CONTACT_NONE)
+        c->contact = CONTACT_SERVER;
     claims_refresh_soon(c);
     if (c->resolver.kind != OPT_RESOLVER_FULL || c->sync_retry == CATCH_UP_NS)
         return;

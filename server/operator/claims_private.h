@@ -50,7 +50,13 @@ struct claims {
     int64_t
         sync_retry; /* after a server has joined: the growing pause between synchronizations; otherwise 0 */
     struct net_timer sync, expiry, refresh;
-    int64_t refresh_retry;            /* the pause before a round that nobody received is repeated */
+    int64_t refresh_retry; /* the pause before a round that nobody received is repeated */
+    enum {
+        CONTACT_NONE,
+        CONTACT_SERVER,
+        CONTACT_RESOLVER,
+        CONTACT_WARNED
+    } contact;                        /* see warn_of_isolation */
     size_t refreshed;                 /* accounts that the current round has requested */
     struct names lookups;             /* of struct claims_lookup, by account */
     struct account_search *unfetched; /* those that wait for their request to an account server */

@@ -61,6 +61,20 @@ static void hash_deletions(struct jwt_account_task *task, struct jwt_account_wor
         r->hash = deletions_hash(resolver_deletions(w->resolver));
 }
 
+/* Warns once that no full resolver receives the requests. That is normal for a single server, and for the
+ * only full resolver among caches. */
+static void warn_of_isolation(struct claims *c)
+{
+    const struct options *o = settings_options(client_settings(c->host));
+    bool lacks_peers = c->contact == CONTACT_NONE && (o->cluster.port != 0 || o->gateway.port != 0);
+    if (c->refresh_retry < RETRY_MAX_NS || c->contact == CONTACT_WARNED ||
+        !(lacks_peers || c->contact == CONTACT_RESOLVER || c->resolver.kind == OPT_RESOLVER_CACHE))
+        return;
+    c->contact = CONTACT_WARNED;
+    log_wrn(c->host->log, "The account resolver reaches no other full resolver. Until it does, this server "
+                          "admits users whose revocation it has missed");
+}
+
 static void request_deletions(struct jwt_account_task *task)
 {
     struct refresh r = *(struct refresh *)task;
@@ -78,10 +92,13 @@ static void request_deletions(struct jwt_account_task *task)
     if (receivers == 0 && c->resolver.kind == OPT_RESOLVER_CACHE)
         receivers = claims_request_jwt(c, c->account->name);
     if (receivers == 0) {
+        if (r.ready)
+            warn_of_isolation(c);
         retry_round(c);
         return;
     }
     c->refresh_retry = FIRST_NS;
+    c->contact = CONTACT_RESOLVER;
     c->refreshed = 0;
     request_batch(c);
 }

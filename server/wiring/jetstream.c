@@ -78,13 +78,15 @@ static const char *store_dir(const struct options *o, struct log *log, char temp
     return temporary;
 }
 
-static struct js_server_limits limits_of(const struct opt_jetstream *js)
+static struct js_server_limits limits_of(const struct options *o)
 {
+    const struct opt_jetstream *js = &o->jetstream;
     return (struct js_server_limits){.max_ack_pending = js->limits.max_ack_pending,
                                      .max_request_batch = js->limits.max_request_batch,
                                      .duplicate_window = js->limits.duplicate_window_ns,
                                      .default_max_consumers = js->limits.default_max_consumers,
-                                     .has_tier = js->tier.given};
+                                     .has_tier = js->tier.given,
+                                     .limit_consumers = o->hardening.limit_consumers};
 }
 
 static struct js_batch_limits batches_of(const struct opt_jetstream_limits *l)
@@ -185,7 +187,7 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
         .keys = {.key = js->key,
                  .prev_key = js->prev_key,
                  .cipher = js->aes ? STORE_CIPHER_AES : STORE_CIPHER_CHACHA},
-        .limits = limits_of(js),
+        .limits = limits_of(o),
         .max_queued_messages = (uint64_t)o->mqtt.max_queued_messages,
         .max_queued_bytes = (uint64_t)o->mqtt.max_queued_bytes,
         .batches = batches_of(&js->limits),
@@ -242,7 +244,7 @@ void jetstream_reload(struct js_node *n, const struct options *o, struct log *lo
         .on = js->enabled,
         .max_memory = js->has_max_memory && js->max_memory >= 0 ? js->max_memory : now->max_memory,
         .max_storage = js->has_max_storage && js->max_storage >= 0 ? js->max_storage : now->max_storage,
-        .server = limits_of(js),
+        .server = limits_of(o),
         .max_queued_messages = (uint64_t)o->mqtt.max_queued_messages,
         .max_queued_bytes = (uint64_t)o->mqtt.max_queued_bytes,
         .batches = batches_of(&js->limits),

@@ -165,6 +165,35 @@ static void a_limit_holds_for_streams_on_different_servers(void)
     check_limit_across_servers("memory");
 }
 
+static void usage_above_the_limit_is_logged_once(void)
+{
+    static char log[1 << 16];
+    const char *warning = "bytes above its file limit";
+    char other[8] = "B", body[BODY + 1] = "";
+    FILE *f = fmemopen(log, sizeof log, "w");
+    open_limited();
+    sim_server_log(rig.servers[0], f);
+    for (unsigned first = create("A", 1, "file"); create(other, 1, "file") == first && other[0] < 'Z';)
+        other[0]++;
+    fill_up("A");
+    rig_run(&rig, 10 * RIG_SECOND);
+    CU_ASSERT(fflush(f) == 0 && strstr(log, warning) == NULL);
+    CU_ASSERT_FATAL(rig_expect(&rig, 0, "$JS.API.STREAM.PURGE.A", "", "\"success\":true"));
+    rig_run(&rig, RIG_SECOND);
+    memset(body, 'x', BODY);
+    struct sim_client *c = rig_client(&rig, 0, false);
+    for (unsigned n = 0; n < 2 * LIMIT / BODY; n++)
+        sim_client_send(c, "PUB %s %d\r\n%s\r\n", n % 2 == 0 ? "A" : other, BODY, body);
+    rig_run(&rig, 60 * RIG_SECOND);
+    unsigned lines = 0;
+    fflush(f);
+    for (const char *at = log; (at = strstr(at, warning)) != NULL; at++)
+        lines++;
+    CU_ASSERT_EQUAL(lines, SERVERS);
+    rig_close(&rig);
+    fclose(f);
+}
+
 static void a_flat_limit_counts_every_replica_at_once(void)
 {
     open_limited();
@@ -361,6 +390,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(an_evacuation_adds_no_usage),
     UNIT_TEST(api_errors_are_summed_over_the_servers),
     UNIT_TEST(a_limit_holds_for_streams_on_different_servers),
+    UNIT_TEST(usage_above_the_limit_is_logged_once),
     UNIT_TEST(a_flat_limit_counts_every_replica_at_once),
     UNIT_TEST(a_single_replica_expires_messages_as_it_opens),
     UNIT_TEST(one_replica_of_three_was_down),

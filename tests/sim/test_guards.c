@@ -8,6 +8,7 @@
 #include "sim/sim_alloc.h"
 #include "sim/sim_disk.h"
 #include "store/files.h"
+#include "store/format/hash.h"
 #include "unit.h"
 
 #include <stdlib.h>
@@ -157,8 +158,9 @@ static void test_the_example_sets_every_switch_and_gets_no_warning(void)
 
 static void test_each_open_guard_gets_a_warning(void)
 {
-    static const char *const keys[] = {"check_targets", "confine_leaf_mqtt",   "map_wills",
-                                       "charge_wills",  "proxy_protocol_from", "dead_letter_subjects"};
+    static const char *const keys[] = {"check_targets",  "confine_leaf_mqtt",   "map_wills",
+                                       "charge_wills",   "proxy_protocol_from", "dead_letter_subjects",
+                                       "limit_consumers"};
     for (size_t i = 0; i < COUNT(keys); i++)
         CU_ASSERT_EQUAL(occurrences(warnings_of(example(false)), keys[i]), 1);
     const char *all = warnings_of(
@@ -325,6 +327,94 @@ static void test_a_dead_letter_cannot_be_forged(void)
     end();
 }
 
+static const char *letter_of(const char *account, const char *domain)
+{
+    char hash[8];
+    hash_name8(slice_str(account), hash);
+    return token_format(
+        "Nats-Msg-Id: %.8s.1\r\nMidge-Dead-Letter-Stream: JOBS\r\nMidge-Dead-Letter-Consumer: w\r\n"
+        "Midge-Dead-Letter-Subject: jobs\r\n%s%s%s",
+        hash, domain[0] ? "Midge-Dead-Letter-Domain: " : "", domain, domain[0] ? "\r\n" : "");
+}
+
+static void test_a_leaf_node_cannot_forge_a_dead_letter(void)
+{
+    static const struct {
+        const char *rights, *subject, *account, *domain;
+        bool passes;
+    } rows[] = {{"dead", "dead", "A", "", false},
+                {"dead", "dead", "A", "hub", false},
+                {"dead", "dead", "A", "site", true},
+                {"dead", "dead", "SITE", "", true},
+                {"\"_INBOX.>\"", "_INBOX.reader", "A", "hub", true},
+                {"dead, jobs, \"$JS.API.CONSUMER.REDRIVE.JOBS.w\"", "dead", "A", "hub", true}};
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        start(token_format(LISTEN LEAFS "jetstream { store_dir: \"/data\", domain: hub }\n" ACCOUNT(
+                               "jetstream: on", "permissions: {publish: [%s]}"),
+                           rows[i].rights));
+        struct guest *admin = join(0, GUEST_NATS, "admin", rows[i].subject),
+                     *site = join(1, GUEST_LEAF, "u", NULL);
+        const char *hdr = token_format("NATS/1.0\r\n%s\r\n", letter_of(rows[i].account, rows[i].domain));
+        const char *one =
+            token_format("HMSG %s %zu %zu\r\n%s\r\n", rows[i].subject, strlen(hdr), strlen(hdr), hdr);
+        sim_client_send(site->client, "%s%s%s", one, one, one); /* The server takes these as a run. */
+        CU_ASSERT_EQUAL(messages_of(admin), rows[i].passes ? 3 : 0);
+        CU_ASSERT_EQUAL(in_log("dead letter of") > 0, !rows[i].passes);
+        end();
+    }
+}
+
+static void test_an_importer_cannot_forge_a_dead_letter(void)
+{
+    start(LISTEN JETSTREAM
+          "accounts { A { jetstream: on, exports: [{service: dead}], users: [{user: admin, password: p}] }\n"
+          "B { imports: [{service: {account: A, subject: dead}}], users: [{user: u, password: p}] } }");
+    const char *batch = "Nats-Batch-Id: b\r\nNats-Batch-Sequence: 1\r\nNats-Batch-Commit: 1\r\n";
+    request(log_in("admin"), "$JS.API.STREAM.CREATE.dead", "_INBOX.r", "",
+            "{\"name\":\"dead\",\"allow_atomic\":true}");
+    CU_ASSERT_PTR_NOT_NULL(
+        strstr(request(log_in("u"), "dead", "_INBOX.r", letter_of("A", ""), ""), "through an import"));
+    CU_ASSERT_PTR_NOT_NULL(
+        strstr(request(log_in("u"), "dead", "_INBOX.r", token_format("%s%s", batch, letter_of("A", "")), ""),
+               "through an import"));
+    CU_ASSERT_PTR_NOT_NULL(
+        strstr(request(log_in("u"), "dead", "_INBOX.r", letter_of("B", ""), ""), "\"seq\":1"));
+    CU_ASSERT_PTR_NOT_NULL(
+        strstr(request(log_in("admin"), "dead", "_INBOX.r", letter_of("A", ""), ""), "\"seq\":2"));
+    end();
+}
+
+static void test_the_limits_on_consumers_can_be_made_to_hold(void)
+{
+#define CONSUMER(config) "{\"stream_name\":\"S\",\"config\":{" config "}}"
+    for (int hardened = 0; hardened < 2; hardened++) {
+        start(token_format(
+            LISTEN LEAFS "jetstream { store_dir: \"/data\", domain: hub }\n" ACCOUNT(
+                "jetstream {max_consumers: 3, max_ack_pending: 10}", "") "hardening { limit_consumers: %s }",
+            hardened ? "true" : "false"));
+        struct sim_client *c = log_in("admin");
+        request(c, "$JS.API.STREAM.CREATE.S", "_INBOX.r", "", "{\"name\":\"S\"}");
+        CU_ASSERT_PTR_NOT_NULL(strstr(
+            request(c, "$JS.API.CONSUMER.CREATE.S.a", "_INBOX.r", "",
+                    CONSUMER("\"durable_name\":\"a\",\"ack_policy\":\"explicit\",\"max_ack_pending\":-1")),
+            hardened ? "10121" : "num_pending"));
+        CU_ASSERT_PTR_NOT_NULL(
+            strstr(request(c, "$JS.API.CONSUMER.CREATE.S.b", "_INBOX.r", "",
+                           CONSUMER("\"durable_name\":\"b\",\"ack_policy\":\"none\",\"max_ack_pending\":-1")),
+                   "num_pending"));
+        struct guest *site = join(0, GUEST_LEAF, "u", "reply");
+        unsigned created = 0;
+        for (int i = 0; i < 5; i++)
+            guest_publish(site, "$JS.hub.API.CONSUMER.CREATE.S", "reply",
+                          CONSUMER("\"direct\":true,\"deliver_subject\":\"to\",\"ack_policy\":\"none\""), 0);
+        sim_server_run(server, SECOND);
+        for (struct guest_message m; guest_next(site, &m);)
+            created += memmem(m.payload.ptr, m.payload.len, "num_pending", strlen("num_pending")) != NULL;
+        CU_ASSERT_EQUAL(created, hardened ? 2 : 5);
+        end();
+    }
+}
+
 static void test_a_reload_withdraws_a_dead_letter_subject(void)
 {
     static const struct {
@@ -470,6 +560,8 @@ static void test_a_stop_passes_the_backlog(void)
         (i < COUNT(kinds) ? server_end : server_lame_duck)(sim_server_core(server));
         sim_server_run(server, 20 * SECOND);
         CU_ASSERT_EQUAL(messages_of(reader), 500);
+        sim_server_end(server, SIM_END_STOP);
+        CU_ASSERT_EQUAL(in_log("passed the rate limit early"), 1);
         end();
     }
 }
@@ -591,6 +683,11 @@ static void test_an_expiry_passes_the_backlog(void)
         sim_client_send(writer, "PUB a 0\r\n\r\n");
     sim_client_expect(writer, "User Authentication Expired");
     CU_ASSERT_EQUAL(sim_client_count(reader, "MSG a"), 500);
+    CU_ASSERT_EQUAL(in_log("passed the rate limit early"), 1);
+    writer = bearer(server, OWNER, wall() + 100, "\"tags\":[\"rate_limit.msgs:10\"],");
+    sim_client_send(writer, "PUB a 0\r\n\r\n"); /* It waits for the earlier ones, and passes on time. */
+    sim_server_run(server, 110 * SECOND);
+    CU_ASSERT(sim_client_closed(writer) && in_log("passed the rate limit early") == 1);
     end();
 }
 
@@ -737,6 +834,25 @@ static void test_a_returning_server_learns_of_a_revocation(void)
     end();
 }
 
+static void test_a_server_that_can_miss_revocations_warns(void)
+{
+    const char *warning = "reaches no other full resolver";
+    start(operator_config(1, ""));
+    sim_server_run(server, 100 * SECOND);
+    CU_ASSERT_EQUAL(in_log(warning), 0);
+    end();
+    start(operator_config(1, CLUSTER("1")));
+    sim_server_run(server, 100 * SECOND);
+    CU_ASSERT_EQUAL(in_log(warning), 1);
+    struct sim_server *other = sim_server_beside(server, 1, operator_config(2, CLUSTER("2")));
+    sim_server_run(server, 100 * SECOND);
+    CU_ASSERT_EQUAL(in_log(warning), 1);
+    sim_server_end(other, SIM_END_STOP);
+    sim_server_run(server, 100 * SECOND);
+    CU_ASSERT_EQUAL(in_log(warning), 2);
+    end();
+}
+
 static void test_bearer_jwts_can_be_hidden(void)
 {
     for (int hardened = 0; hardened < 2; hardened++) {
@@ -824,6 +940,9 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_wills_are_mapped_and_charged),
     UNIT_TEST(test_a_callout_user_can_be_made_to_need_permissions),
     UNIT_TEST(test_a_dead_letter_cannot_be_forged),
+    UNIT_TEST(test_a_leaf_node_cannot_forge_a_dead_letter),
+    UNIT_TEST(test_an_importer_cannot_forge_a_dead_letter),
+    UNIT_TEST(test_the_limits_on_consumers_can_be_made_to_hold),
     UNIT_TEST(test_a_reload_withdraws_a_dead_letter_subject),
     UNIT_TEST(test_withheld_messages_are_counted_and_logged_once),
     UNIT_TEST(test_a_flood_is_summarized),
@@ -842,6 +961,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_removing_the_last_tenant_is_not_silent),
     UNIT_TEST(test_dropped_memory_streams_are_logged),
     UNIT_TEST(test_a_returning_server_learns_of_a_revocation),
+    UNIT_TEST(test_a_server_that_can_miss_revocations_warns),
     UNIT_TEST(test_bearer_jwts_can_be_hidden),
     UNIT_TEST(test_an_allocation_failure_is_no_wrong_login),
     UNIT_TEST(test_an_erased_message_leaves_the_journal_and_the_raft_log),

@@ -91,6 +91,8 @@ static void end(struct link *l)
     leaf_drop_interest(f);
     if (rate_gate_is_holding(f->principal.rate))
         link_log(l, LOG_WRN, "The input that waited for the rate limit is discarded");
+    if (rate_gate_passed_early(f->principal.rate))
+        link_log(l, LOG_WRN, "A backlog has passed the rate limit early, because the connection was ending");
     principal_end_rate(&f->principal);
     if (f->principal.account != NULL) {
         ledger_release(&f->principal.account->leafnodes, 1);

@@ -238,11 +238,15 @@ static bool checks_targets(const struct leaf *f)
 
 static bool may_use_targets(const struct leaf *f, const struct message *m)
 {
-    if (!checks_targets(f))
+    bool is_letter =
+        f->principal.perms != NULL && m->hdr.len > 0 &&
+        targets_is_local_dead_letter(m, f->principal.account->name, leaf_nodes_of(f)->options.info.domain);
+    if (!is_letter && !checks_targets(f))
         return true;
     struct targets_check check = {
         .permissions = f->principal.perms, .share = account_share(f->principal.account), .is_server = true};
-    if (targets_allowed(&check, m))
+    if ((!is_letter || targets_allow_dead_letter(&check, m->hdr)) &&
+        (!checks_targets(f) || targets_allowed(&check, m)))
         return true;
     link_log(&f->link, LOG_ERR, "Publish Violation: a message was dropped - User \"%s\" (%s)", f->user,
              check.refusal);
@@ -309,6 +313,8 @@ bool leaf_admits_to_run(struct link *l, const struct codec_fabric_msg *m, bool k
     const struct principal *p = &leaf_of(l)->principal;
     const struct share *share = account_share(p->account);
     return m->size <= p->max_payload &&
+           (p->perms == NULL || m->hdr_size == 0 ||
+            !targets_is_dead_letter(slice_first(m->payload, m->hdr_size))) &&
            (known_subject || (is_ordinary(m->subject) && leaf_peer_may_publish(l, m->subject) &&
                               (share == NULL || share->mappings == NULL ||
                                account_mappings_kind(share->mappings, m->subject) == MAPPING_KEEPS)));

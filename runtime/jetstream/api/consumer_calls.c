@@ -210,7 +210,8 @@ static enum meta_verdict decide(struct js_call *call, struct meta_stream *s, con
         call->old_consumer = own;
     else
         consumer_config_free(&own);
-    if (v != META_CREATED || meta_consumer_is_public(*c) || !js_requester_is_client(call->r.client) ||
+    if (v != META_CREATED || meta_consumer_is_public(*c) ||
+        !js_requester_is_client(call->r.client, meta_charges_leaf_nodes(s)) ||
         meta_consumer_charge_client(*c, &call->failure))
         return v;
     meta_consumer_drop(*c);

@@ -22,11 +22,13 @@ static void *read_info(slice description, struct client_info *info)
     return NULL;
 }
 
-bool js_requester_is_client(slice description)
+bool js_requester_is_client(slice description, bool or_leaf)
 {
     struct client_info info;
     void *memory = read_info(description, &info);
-    bool client = memory == NULL ? description.len > 0 : slice_eq_str(info.kind, "Client");
+    bool client = memory == NULL
+                      ? description.len > 0
+                      : slice_eq_str(info.kind, "Client") || (or_leaf && slice_eq_str(info.kind, "Leafnode"));
     free(memory);
     return client;
 }

@@ -7,8 +7,8 @@
 #include <midge/json.h>
 
 /* Returns true if the requester is a client connection rather than a server that acts for one of its
- * streams. A description that cannot be parsed counts as a client. */
-bool js_requester_is_client(slice description);
+ * streams. A description that cannot be parsed counts as a client, and with `or_leaf` so does a leaf node. */
+bool js_requester_is_client(slice description, bool or_leaf);
 /* Appends the result of the request's screening (screen.h), or nothing unless the requester is a NATS client
  * or a leaf connection of this account. */
 void js_requester_checked(slice description, slice account, struct codec_out *);

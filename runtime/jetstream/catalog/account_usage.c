@@ -100,6 +100,20 @@ enum js_error account_usage_check_overdraft(const struct account_usage *u, unsig
                : JS_ERR_ACCOUNT_RESOURCES_EXCEEDED;
 }
 
+uint64_t account_usage_excess(const struct account_usage *u, enum store_kind kind)
+{
+    bool tiered = atomic_load_explicit(&u->tiered, memory_order_relaxed);
+    uint64_t excess = 0;
+    for (unsigned r = 1; r < (tiered ? USAGE_TIERS : 2); r++) {
+        unsigned tier = tiered ? r : USAGE_ALL;
+        int64_t limit = get(&u->limit[r][kind]);
+        uint64_t used = usage_sum(bytes_of(&u->remote[tier][kind]), account_usage_local(u, tier, kind));
+        if (limit >= 0 && used > times((uint64_t)limit, r))
+            excess = usage_sum(excess, used - times((uint64_t)limit, r));
+    }
+    return excess;
+}
+
 int64_t account_usage_limit(const struct account_usage *u, enum store_kind kind)
 {
     return get(&u->limit[USAGE_ALL][kind]);

@@ -45,6 +45,8 @@ enum js_error account_usage_check(const struct account_usage *, unsigned tier, e
 /* Does the same with a limit that is higher by `overdraft` bytes for each replica. */
 enum js_error account_usage_check_overdraft(const struct account_usage *, unsigned tier, enum store_kind,
                                             uint64_t bytes, uint64_t overdraft);
+/* Returns the bytes by which the reported usage exceeds the account's limits, or 0. */
+uint64_t account_usage_excess(const struct account_usage *, enum store_kind);
 /* Returns the bytes of a tier, or of USAGE_ALL, on this server. */
 uint64_t account_usage_local(const struct account_usage *, unsigned tier, enum store_kind);
 /* Returns the limit of all tiers together, or -1 if there is none. */

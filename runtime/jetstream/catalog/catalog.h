@@ -183,5 +183,7 @@ bool meta_consumer_is_public(const struct meta_consumer *);
 /* Notes that a client, not a server, has just created it. Then it counts against max_consumers even when it
  * is marked `direct` or `sourcing`. Returns false when it exceeds that limit; the caller drops it. */
 bool meta_consumer_charge_client(struct meta_consumer *, struct js_failure *);
+/* Returns whether a leaf node counts as such a client (hardening.limit_consumers). */
+bool meta_charges_leaf_nodes(const struct meta_stream *);
 
 #endif

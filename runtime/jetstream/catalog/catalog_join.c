@@ -75,6 +75,11 @@ bool meta_consumer_charge_client(struct meta_consumer *c, struct js_failure *f)
            js_fail(f, JS_ERR_MAXIMUM_CONSUMERS_LIMIT);
 }
 
+bool meta_charges_leaf_nodes(const struct meta_stream *s)
+{
+    return s->account->meta->options.limits.limit_consumers;
+}
+
 static bool check_count_and_policies(const struct meta_stream *s, const struct consumer_config *c,
                                      int64_t max_consumers, struct js_failure *f)
 {

@@ -257,8 +257,10 @@ static bool check_limits(struct consumer_check *k)
     const struct stream_consumer_limits *stream = &k->rules->stream->consumer_limits;
     const int64_t limits[] = {k->rules->server.max_ack_pending, k->rules->account.max_ack_pending,
                               stream->max_ack_pending};
+    bool unlimited =
+        k->rules->server.limit_consumers && k->c.max_ack_pending < 0 && k->c.ack_policy != CONSUMER_ACK_NONE;
     for (size_t i = 0; i < sizeof(limits) / sizeof(limits[0]); i++) {
-        if (limits[i] > 0 && k->c.max_ack_pending > limits[i])
+        if (limits[i] > 0 && (unlimited || k->c.max_ack_pending > limits[i]))
             return js_fail_text(k->failure, JS_ERR_CONSUMER_MAX_PENDING_ACK_EXCESS, "%lld",
                                 (long long)limits[i]);
     }

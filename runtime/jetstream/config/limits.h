@@ -19,6 +19,7 @@ struct js_server_limits {
     int64_t duplicate_window;      /* ns */
     int64_t default_max_consumers; /* applies if neither the stream nor its account sets a limit */
     bool has_tier;                 /* the configuration has the block jetstream.tier */
+    bool limit_consumers;          /* hardening.limit_consumers */
 };
 
 /* The limits on open batches, for each kind of batch. A field that is 0 takes its default

@@ -160,20 +160,27 @@ static bool is_subject(slice s)
     return good;
 }
 
+bool dead_copy_is_from(slice hdr, slice account, slice domain)
+{
+    char hash[8];
+    if (value_of(hdr, OURS "Subject").len == 0)
+        return false;
+    slice named = value_of(hdr, OURS "Domain");
+    hash_name8(account, hash);
+    return slice_starts(value_of(hdr, "Nats-Msg-Id"), slice_make(hash, sizeof hash)) &&
+           (named.len == 0 || slice_eq(named, domain));
+}
+
 bool dead_copy_read(slice hdr, const struct dead_origin *o, struct dead_letter_view *v)
 {
-    char account[8];
     struct js_time stored;
-    slice domain = value_of(hdr, OURS "Domain");
-    hash_name8(o->account, account);
     *v = (struct dead_letter_view){.consumer = value_of(hdr, OURS "Consumer"),
                                    .subject = value_of(hdr, OURS "Subject"),
                                    .id = value_of(hdr, "Nats-Msg-Id"),
                                    .key = value_of(hdr, OURS "Key"),
                                    .omitted = value_of(hdr, OURS "Omitted").len > 0};
     if (!slice_eq(v->consumer, o->consumer) || !slice_eq(value_of(hdr, OURS "Stream"), o->stream) ||
-        !slice_starts(v->id, slice_make(account, sizeof account)) ||
-        (domain.len > 0 && !slice_eq(domain, o->domain)) || !is_subject(v->subject) ||
+        !dead_copy_is_from(hdr, o->account, o->domain) || !is_subject(v->subject) ||
         !read_sequence(value_of(hdr, OURS "Sequence"), &v->seq) ||
         !js_time_read(value_of(hdr, OURS "Time-Stamp"), &stored))
         return false;

@@ -44,6 +44,10 @@ struct dead_letter_view {
 /* Returns true if the headers are those of a valid dead letter of the consumer that `origin` names. */
 bool dead_copy_read(slice hdr, const struct dead_origin *origin, struct dead_letter_view *);
 
+/* Returns true if the headers claim to be those of a dead letter of some consumer in this account and domain.
+ */
+bool dead_copy_is_from(slice hdr, slice account, slice domain);
+
 /* A *redriven* message is a dead letter that was stored in its stream again, for one consumer. Its first
  * header names that consumer. It is a Nats-Stream-Source, because no client can publish one. */
 #define DEAD_REDRIVEN "NATS/1.0\r\nNats-Stream-Source: $REDRIVE:"

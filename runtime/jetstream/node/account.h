@@ -47,6 +47,7 @@ struct js_account {
     uint8_t sent_usage[USAGE_REPORT_MAX];
     uint64_t usage_seen;
     unsigned usage_rounds;
+    unsigned rounds_over_limit;
     bool reports_tiers;
 
     struct js_account *next;

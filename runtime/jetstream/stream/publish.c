@@ -244,6 +244,21 @@ static bool refuse_unread_dead_letter(const struct incoming *unbegun)
     return true;
 }
 
+/* A redrive would store such a message under a subject that the account has not exported. The importer's own
+ * dead letters name the importer's account. Returns true if it has refused the message. */
+static bool refuse_imported_dead_letter(const struct incoming *unbegun)
+{
+    struct stream *s = unbegun->s;
+    const struct stream_message *m = &unbegun->entry->message;
+    if (!header_found(&unbegun->headers, HEADER_REQUEST_INFO) ||
+        !dead_copy_is_from(m->hdr, s->view.account, s->view.domain))
+        return false;
+    js_fail_text(unbegun->why, JS_ERR_STREAM_GENERAL, "%s",
+                 "a dead letter of this account cannot come through an import");
+    reply_error(s, m->reply, unbegun->why, 0);
+    return true;
+}
+
 static bool route_publish(struct stream *s, const struct stream_publish *p, int64_t now)
 {
     if (!s->leads) /* See propose. A staged message would also spoil its batch when this replica leads again.
@@ -269,7 +284,8 @@ static bool route_publish(struct stream *s, const struct stream_publish *p, int6
     bool fast = !p->trace_only && e.message.reply.len > 0 && fast_position_read(&e.message, text, &place);
     bool batch = header_value(&d.headers, HEADER_BATCH_ID).len > 0 &&
                  !(p->trace_only && s->config.allow_atomic); /* nothing is to be staged */
-    if (e.message.hdr.len > 0 && !fast && !batch && refuse_unread_dead_letter(&d))
+    if (e.message.hdr.len > 0 &&
+        (refuse_imported_dead_letter(&d) || (!fast && !batch && refuse_unread_dead_letter(&d))))
         return true;
     if (s->rewound) /* The disk may work again. */
         store_load_again(store_local(s->store));

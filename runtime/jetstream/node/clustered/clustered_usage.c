@@ -5,6 +5,7 @@
 enum {
     STEPS_IN_ROUND = 6,   /* a round takes 1.5 seconds and visits every account */
     REPEAT_ROUNDS = 20,   /* an unchanged report is repeated after so many */
+    EXCESS_ROUNDS = 3,    /* above a limit, before the log reports that */
     REPORTS_MAX = 100000, /* that are kept */
 };
 
@@ -114,6 +115,32 @@ static bool has_new_bytes(struct js_account *a)
     return a->usage_seen != before;
 }
 
+/* ---- usage above a limit ---- */
+
+/* Returns the most by which the account exceeds one of its limits. */
+static uint64_t excess_of(const struct js_account *a, enum store_kind *kind)
+{
+    uint64_t file = account_usage_excess(&a->usage, STORE_FILE),
+             memory = account_usage_excess(&a->usage, STORE_MEMORY);
+    *kind = memory > file ? STORE_MEMORY : STORE_FILE;
+    return memory > file ? memory : file;
+}
+
+/* Warns once for each time that the account is above a limit. Reports of different moments can add up to more
+ * than there ever was, so the excess has to last for a few rounds. */
+static void warn_of_excess(const struct js_clustered *c, struct js_account *a)
+{
+    enum store_kind kind;
+    uint64_t excess = excess_of(a, &kind);
+    if (excess == 0)
+        a->rounds_over_limit = 0;
+    else if (a->rounds_over_limit < EXCESS_ROUNDS && ++a->rounds_over_limit == EXCESS_ROUNDS)
+        log_limited_key(c->node->options.log, LOG_WRN, a->account->name,
+                        "JetStream account \"%.*s\" is %llu bytes above its %s limit in the cluster",
+                        LOG_SLICE(a->account->name), (unsigned long long)excess,
+                        kind == STORE_MEMORY ? "memory" : "file");
+}
+
 void js_clustered_usage_tick(void *ctx)
 {
     struct js_clustered *c = ctx;
@@ -125,6 +152,8 @@ void js_clustered_usage_tick(void *ctx)
         any_limited = any_limited || limited;
         if (new_round) /* The members may have changed, or the account may be newer than its reports. */
             usage_report_apply(&a->usage, sum_reports(c, a->account->name));
+        if (new_round)
+            warn_of_excess(c, a);
         if ((limited && has_new_bytes(a)) || new_round)
             publish_report(c, a, new_round);
     }
