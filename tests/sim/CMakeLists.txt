@@ -189,6 +189,10 @@ midge_test(test_stream_copies test_stream_copies.c)
 midge_warnings_for(test_restored_origins.c)
 midge_test(test_restored_origins test_restored_origins.c)
 
+# Losses that the log reports.
+midge_warnings_for(test_loss_warnings.c)
+midge_test(test_loss_warnings test_loss_warnings.c)
+
 # The work of consumers at two sizes.
 midge_warnings_for(test_consumer_growth.c)
 midge_test(test_consumer_growth test_consumer_growth.c)

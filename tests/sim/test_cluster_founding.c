@@ -100,12 +100,17 @@ static struct upload begin_restore(unsigned server, const char *config)
     return u;
 }
 
-static void send_backup(const struct upload *u)
+static void send_chunk(const struct upload *u)
 {
     sim_client_send(u->client, "PUB %s _A.2 %zu\r\n", u->subject, backup_len);
     sim_client_put(u->client, slice_make(backup, backup_len));
     sim_client_send(u->client, "\r\n");
     sim_client_expect(u->client, "MSG _A.2 ");
+}
+
+static void send_backup(const struct upload *u)
+{
+    send_chunk(u);
     send_request(u->client, u->subject, "");
 }
 
@@ -355,6 +360,66 @@ static void a_stream_is_restored_beside_a_dead_server(void)
         for (unsigned i = 0; i < 3; i++)
             CU_ASSERT(rig_await_copy(&rig, i, MESSAGES + 1));
         rig_close(&rig);
+    }
+}
+
+#define INTEREST                                                                                    \
+    "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":3,\"storage\":\"file\",\"retention\":" \
+    "\"interest\"}"
+
+static bool has_directory(unsigned server, const char *path)
+{
+    struct disk_stat st;
+    return disk_stat(sim_disk_base(sim_server_disk(rig.servers[server])), path, &st) == 0;
+}
+
+/* The receiver fills the other replicas, and dies before its consumers have reached the meta leader. Returns
+ * false if the meta leader has a replica. */
+static bool lose_receiver_at_the_end(uint64_t seed, const char *consumer)
+{
+    enum { SERVERS = 4 };
+    rig_open(&rig, seed, SERVERS, "");
+    CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.STREAM.CREATE.S", INTEREST, "\"created\""));
+    CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.CONSUMER.CREATE.S.c", consumer, "num_pending"));
+    CU_ASSERT_FATAL(rig_publish(&rig, 0, 1, MESSAGES, 1, 20));
+    save_and_delete(0);
+    unsigned meta = meta_leader(0), receiver = 0;
+    const struct upload u = begin_restore(meta, INTEREST);
+    send_chunk(&u);
+    while (receiver < SERVERS - 1 && !has_directory(receiver, "/data/jetstream/A/__snapshots__"))
+        receiver++;
+    bool applies = receiver != meta && !has_directory(meta, RIG_STREAM_DIR);
+    if (applies) {
+        rig_stall(&rig, receiver, meta, true);
+        send_request(u.client, u.subject, "");
+        rig_run(&rig, 2 * RIG_SECOND);
+        rig_kill(&rig, receiver);
+        rig_run(&rig, 30 * RIG_SECOND);
+        CU_ASSERT_FATAL(rig_await(&rig, meta, "$JS.API.CONSUMER.NAMES.S", "", "\"total\":0"));
+        CU_ASSERT_FATAL(rig_publish(&rig, meta, MESSAGES + 1, MESSAGES + 1, 1, 20));
+        rig_stall(&rig, receiver, meta, false);
+        rig_start(&rig, receiver);
+        CU_ASSERT(rig_await(&rig, meta, "$JS.API.CONSUMER.INFO.S.c", "", "\"num_pending\":6"));
+        for (unsigned i = 0; i < SERVERS; i++)
+            CU_ASSERT(i == meta || rig_await_copy(&rig, i, MESSAGES + 1));
+        CU_ASSERT(rig_await(&rig, meta, "$JS.API.CONSUMER.DELETE.S.c", "", "\"success\":true"));
+        CU_ASSERT(rig_await(&rig, meta, "$JS.API.STREAM.INFO.S", "", "\"messages\":0,"));
+    }
+    rig_close(&rig);
+    return applies;
+}
+
+static void an_interest_stream_outlasts_its_receiver(void)
+{
+    static const char *const consumers[] = {
+        CONSUMER("c"),
+        "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"c\",\"ack_policy\":\"explicit\","
+        "\"deliver_subject\":\"copy\",\"sourcing\":true}}"};
+    for (unsigned i = 0; i < 2; i++) {
+        uint64_t played = 0;
+        for (uint64_t seed = 1; played < seeds(2) && seed < 1000; seed++)
+            played += lose_receiver_at_the_end(seed, consumers[i]);
+        CU_ASSERT_EQUAL(played, seeds(2));
     }
 }
 
@@ -743,6 +808,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_restore_refuses_new_consumers),
     UNIT_TEST(a_stalled_restore_spares_a_later_stream),
     UNIT_TEST(a_late_failure_report_spares_a_later_stream),
+    UNIT_TEST(an_interest_stream_outlasts_its_receiver),
     UNIT_TEST(a_stream_is_restored_beside_a_dead_server),
     UNIT_TEST(streams_and_consumers_do_not_wait_longer_than_their_late_members),
     UNIT_TEST(the_delete_of_an_offline_stream_waits_for_its_commit),

@@ -74,5 +74,51 @@ static void no_message_is_skipped(void)
     CU_ASSERT_EQUAL(sim_seeds_run(60, play), 0);
 }
 
-static const struct unit_test tests[] = {UNIT_TEST(no_message_is_skipped)};
+#define DURABLE(name) \
+    "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"" name "\",\"ack_policy\":\"all\"}}"
+
+enum { BACKLOG = 6, SKIPPED = 4 };
+
+/* C is reset past messages that are removed at once, or by an ack of D in the same turn. The server ends in
+ * one of the next writes. C must then have every message from its position on. */
+static const char *play_reset(uint64_t seed, FILE *log)
+{
+    bool got[MESSAGES_MAX + 1] = {false}, has_other = seed / 2 % 2 == 0;
+    struct sim_server *s = sim_server_with_disk(seed, 1, config);
+    struct sim_client *c = connect_to(s);
+    sim_server_log(s, log);
+    bool good = request(c, "$JS.API.STREAM.CREATE.S",
+                        "{\"name\":\"S\",\"subjects\":[\"s\"],\"retention\":\"interest\"}", "did_create") &&
+                request(c, "$JS.API.CONSUMER.CREATE.S.C", DURABLE("C"), "num_pending") &&
+                (!has_other || request(c, "$JS.API.CONSUMER.CREATE.S.D", DURABLE("D"), "num_pending"));
+    for (unsigned i = 0; i < BACKLOG; i++)
+        good = good && request(c, "s", "x", "\"seq\":");
+    sim_client_send(c, "PUB $JS.API.CONSUMER.MSG.NEXT.S.D in 1\r\n%d\r\n", SKIPPED);
+    sim_server_run(s, 500 * MS);
+    sim_server_end_at(s, seed % 2 == 0 ? SIM_END_POWER : SIM_END_KILL, 1 + seed / 4 % 10);
+    sim_client_send(c, "PUB $JS.API.CONSUMER.RESET.S.C _A.r 9\r\n{\"seq\":%d}\r\n", SKIPPED + 1);
+    sim_client_send(c, "PUB $JS.ACK.S.D.1.%d.%d.1.0 0\r\n\r\nPUB s _A.p 1\r\nx\r\n", SKIPPED, SKIPPED);
+    sim_server_run(s, 500 * MS);
+    sim_server_end(s, seed % 2 == 0 ? SIM_END_POWER : SIM_END_KILL);
+    sim_client_close(c);
+    sim_server_again(s, config);
+    c = connect_to(s);
+    bool is_reset = sim_client_ask(c, "$JS.API.CONSUMER.INFO.S.C", "",
+                                   "\"delivered\":{\"consumer_seq\":0,\"stream_seq\":4", 2, 100 * MS) >= 0;
+    fetch(s, c, BACKLOG, got);
+    sim_server_free(s);
+    for (unsigned seq = is_reset ? SKIPPED + 1 : 1; seq <= BACKLOG; seq++) {
+        if (!got[seq])
+            return good ? "the reset is undone, and its messages are gone" : "the set-up failed";
+    }
+    return good ? NULL : "the set-up failed";
+}
+
+static void a_reset_is_durable_before_its_removals(void)
+{
+    CU_ASSERT_EQUAL(sim_seeds_run(160, play_reset), 0);
+}
+
+static const struct unit_test tests[] = {UNIT_TEST(no_message_is_skipped),
+                                         UNIT_TEST(a_reset_is_durable_before_its_removals)};
 UNIT_MAIN("a consumer after a power cut", tests)

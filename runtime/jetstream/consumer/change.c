@@ -173,7 +173,8 @@ static bool may_start_at(const struct consumer *c, uint64_t seq, struct js_failu
 }
 
 /* The removal of skipped messages must not outlast a crash that the reset does not. While the reset is being
- * written, `b` of its remark therefore leaves the sweep to the flush (consumer.c). */
+ * written, `b` of its remark therefore leaves the sweep to the flush (consumer.c), and keeps them from
+ * the acks of other consumers (consumer_needs). */
 static void release_skipped(struct consumer *c, bool skips, bool written, int64_t now)
 {
     uint64_t beyond = remark_on(c, REMARK_RESET, REMARK_ONLY).a; /* 0 would remove it; 1 has no effect */

@@ -349,11 +349,25 @@ bool consumer_has_long_work(const struct consumer *c)
 
 /* ---- life ---- */
 
+/* Messages also expire while the server is down. Where an ack removes its message, a gap can instead be that
+ * of the last acks before a crash, so it counts only after a pause of max_age. */
+static bool may_have_missed_expiry(const struct consumer *c, int64_t now)
+{
+    const struct consumer_state *s = state_of(c);
+    int64_t max_age = c->stream->config->max_age,
+            used = s->delivered_at > c->created ? s->delivered_at : c->created;
+    return max_age > 0 && (!keeps_interest(c) || used <= wall_of(c, now) - span(max_age));
+}
+
 static void go_on(struct consumer *c, int64_t now)
 {
     consumer_adopt_times(c->store, wall_of(c, now));
     c->next = stored_cursor(c);
+    if (may_have_missed_expiry(c, now))
+        warn_of_overtaking(c, now);
     requeue_early(c);
+    if (remark_on(c, REMARK_RESET, REMARK_ONLY).b != 0) /* finish_reset has not run yet. */
+        set_timer(c, TIMER_FLUSH, now);
     if (remarked(c, REMARK_SPENT)->count > 0)
         set_timer(c, TIMER_REDRIVE, now);
     (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
@@ -407,6 +421,7 @@ struct consumer *consumer_new(const struct consumer_options *o, int64_t now)
     c->original = js_out();
     warn_of_settings(c, !c->is_new);
     c->unchecked_from = c->is_new ? UINT64_MAX : 1;
+    c->no_redrive_since = wall_of(c, now);
     if (!c->is_new)
         go_on(c, now);
     else if (c->stream->config->retention == RETENTION_WORKQUEUE)

@@ -57,6 +57,7 @@ struct consumer_stream {
     void (*report_removals)(void *owner, int64_t now);
     void *owner;
     slice removed_subject; /* during consumer_removed, the message's subject if the owner knows it */
+    bool evicted;          /* during the report of a removal: a limit of the stream has caused it */
     struct stream_epochs epochs;
 };
 

@@ -142,6 +142,9 @@ struct consumer {
     struct redrive *redrive;   /* NULL: no redrive or release is running */
     struct redriven *redriven; /* NULL: there has been none */
     uint64_t redrive_requests; /* numbers their requests */
+    int64_t
+        no_redrive_since; /* the wall time at which a redrive last deleted a letter, or this leader began */
+    int64_t log_eviction_at;   /* warn_of_eviction logs nothing before this time */
     uint64_t expired_through;  /* no pending message up to this sequence is left to expire */
     struct codec_out original; /* the restored headers of the last redriven message */
     bool unread;               /* no client has used the consumer since its backlog was reported */
@@ -420,6 +423,10 @@ void expire_undelivered(struct consumer *, int64_t now, unsigned budget);
 void warn_of_settings(const struct consumer *, bool starting);
 /* Does the same after an update, and logs the features that it has turned off. */
 void warn_of_update(const struct consumer *, const struct consumer_config *old);
+/* Logs, at most once a minute, that a limit has removed a message without its dead letter. Call the first
+ * before the consumer forgets message `seq`, and the second before it moves to the stream's first message. */
+void warn_of_eviction(struct consumer *, uint64_t seq, int64_t now);
+void warn_of_overtaking(struct consumer *, int64_t now);
 /* Starts TIMER_UNREAD if messages may wait for a client; check_readers handles that timer. */
 void watch_readers(struct consumer *, int64_t now);
 void check_readers(struct consumer *, int64_t now);

@@ -372,6 +372,9 @@ static void delete_letter(struct consumer *c, int64_t now)
     codec_json_object(&w);
     codec_json_put_uint(&w, "seq", c->redrive->at);
     codec_json_put_bool(&w, "no_erase", true);
+    if (!is_cleanup(c->redrive)) /* The time changes even if the clock stands still or has gone back. */
+        c->no_redrive_since =
+            wall_of(c, now) > c->no_redrive_since ? wall_of(c, now) : c->no_redrive_since + 1;
     call_api(c, STEP_DELETE, "MSG.DELETE.", &w, now);
 }
 

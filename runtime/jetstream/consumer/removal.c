@@ -12,6 +12,9 @@ bool consumer_needs(const struct consumer *c, uint64_t seq)
     const struct consumer_state *s = state_of(c);
     if (seqmap_get(&s->redelivered, seq) != NULL) /* past max_deliver it waits for a late ack */
         return true;
+    if (remark_on(c, REMARK_RESET, REMARK_ONLY).b !=
+        0) /* A crash can still undo a reset (release_skipped). */
+        return true;
     return seq > s->delivered.stream || seqmap_get(&s->pending, seq) != NULL;
 }
 
@@ -137,6 +140,8 @@ static bool is_counted(const struct consumer *c, uint64_t seq)
 
 void consumer_removed(struct consumer *c, uint64_t seq, int64_t now)
 {
+    if (c->stream->evicted)
+        warn_of_eviction(c, seq, now);
     if (seq >= c->next)
         undo_note_position(c);
     if (seq <= state_of(c)->lasts_through)
@@ -247,6 +252,8 @@ void consumer_purged(struct consumer *c, slice filter, uint64_t first, uint64_t 
 
 void consumer_removed_unknown(struct consumer *c, int64_t now)
 {
+    if (c->stream->evicted)
+        warn_of_overtaking(c, now);
     forget_missing(c, 1, UINT64_MAX, SLICE_EMPTY, now);
     skip_removed(c, 0, now);
     count_restart(c);

@@ -1,13 +1,18 @@
 /* Reports what keeps a consumer from doing what its user means: settings that cannot work, and a backlog that
- * no client reads. Both appear in the log and in the consumer's info. */
+ * no client reads. Both appear in the log and in the consumer's info. The log also reports jobs that a limit
+ * has removed. */
 #include "jetstream/consumer/consumer_private.h"
 
 #include "jetstream/config/metadata.h"
+#include "store/repair.h"
 #include <strings.h>
 
 #define UNREAD_AFTER (60 * SEC)
 #define UNREAD_APART (3600 * SEC) /* between two log lines */
 #define UNREAD_TEXT  "has messages to deliver, and no client has read it for a minute"
+
+#define EVICTION_APART (60 * SEC)
+#define NO_DEAD_LETTER "without a dead letter"
 
 /* ---- settings ---- */
 
@@ -107,6 +112,49 @@ void warn_of_update(const struct consumer *c, const struct consumer_config *old)
                      effect, (int)slice_first(p->key, 64).len, (const char *)p->key.ptr);
     }
     warn_of_settings(c, false);
+}
+
+/* ---- messages that a limit has removed ---- */
+
+/* A bucket's limits replace and expire values by design. */
+static bool may_report_eviction(const struct consumer *c, int64_t now)
+{
+    const struct stream_config *s = c->stream->config;
+    bool evicts = s->max_age > 0 || s->allow_msg_ttl || s->max_msgs_per_subject > 0 ||
+                  (s->discard == STORE_DISCARD_OLD && (s->max_msgs > 0 || s->max_bytes > 0));
+    return c->settings.dead_letter.len > 0 && evicts && now >= c->log_eviction_at &&
+           !slice_starts(s->name, SLICE_LIT("KV_"));
+}
+
+void warn_of_eviction(struct consumer *c, uint64_t seq, int64_t now)
+{
+    if (!may_report_eviction(c, now))
+        return;
+    const struct seqmap_entry *e = seqmap_get(&state_of(c)->pending, seq);
+    bool has_letter = e != NULL && (consumer_is_held(e->b) || remark_on(c, REMARK_REDRIVEN, seq).a != 0);
+    if (has_letter || (e == NULL && (seq < c->next || seq <= state_of(c)->lasts_through)))
+        return;
+    c->log_eviction_at = now + EVICTION_APART;
+    consumer_log(c, 2, "has lost message %llu to a limit of its stream, " NO_DEAD_LETTER,
+                 (unsigned long long)seq);
+}
+
+/* The subjects of the removed messages are unknown. A consumer with filters therefore needs a backlog. */
+void warn_of_overtaking(struct consumer *c, int64_t now)
+{
+    if (!may_report_eviction(c, now))
+        return;
+    uint64_t first = store_trusted_first(c->stream->store);
+    const struct seqmap *pending = &state_of(c)->pending;
+    for (const struct seqmap_entry *e = seqmap_after(pending, 0); e != NULL && e->key < first;
+         e = seqmap_after(pending, e->key))
+        warn_of_eviction(c, e->key, now);
+    if (now < c->log_eviction_at || c->next >= first || in_lasts(c) ||
+        (filter_of(c).count > 0 && c->ahead == 0))
+        return;
+    c->log_eviction_at = now + EVICTION_APART;
+    consumer_log(c, 2, "had not read sequences %llu to %llu, which its stream has removed " NO_DEAD_LETTER,
+                 (unsigned long long)c->next, (unsigned long long)first - 1);
 }
 
 /* ---- a backlog without a reader ---- */

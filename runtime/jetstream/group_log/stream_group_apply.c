@@ -230,7 +230,11 @@ static void take_remove(struct stream_group *g, const struct entry_remove *r, in
 {
     struct js_failure why = {0};
     uint64_t gone = 0;
-    const struct stream_entry e = {.kind = STREAM_REMOVE, .seq = r->seq, .erase = !r->no_erase, .why = &why};
+    const struct stream_entry e = {.kind = STREAM_REMOVE,
+                                   .sourced = r->requester.client.len == 0,
+                                   .seq = r->seq,
+                                   .erase = !r->no_erase,
+                                   .why = &why};
     if (r->seq > g->cursor && group_is_replaying(g)) /* the message did not exist yet */
         return;
     if (stream_apply(g->stream, &e, now, &gone) == STREAM_BROKEN)

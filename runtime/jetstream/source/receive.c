@@ -152,6 +152,7 @@ static bool skip_to(struct upstream *in, const struct codec_ack_reply *r, int64_
         return true;
     if (stream_ingest(in->all->options.stream, &e, now) != STREAM_APPLIED)
         return false;
+    upstream_note_gap(in, r->stream_seq);
     upstream_advance(in, r->stream_seq - 1, r->timestamp, false);
     return true;
 }
@@ -169,6 +170,7 @@ static void note_lag(struct upstream *in, uint64_t pending)
     in->lag = pending > 0 ? pending - 1 : 0;
     in->near = in->check.step == CHECK_DONE && pending < (in->near ? FAR : NEAR);
     in->idle |= pending == 0;
+    in->has_backlog = pending > 0;
 }
 
 static bool take_message(struct upstream *in, const struct codec_ack_reply *r, const struct sourcing_msg *l,
@@ -205,6 +207,7 @@ static bool take_message(struct upstream *in, const struct codec_ack_reply *r, c
     case STREAM_REFUSED:
     case STREAM_BROKEN:
         in->lag = r->pending + 1;
+        in->has_backlog = true;
         refused(in, &why, now);
         return true;
     }
@@ -212,6 +215,7 @@ static bool take_message(struct upstream *in, const struct codec_ack_reply *r, c
     upstream_advance(in, r->stream_seq, r->timestamp, true);
     in->delivery = r->consumer_seq;
     in->recreated = false;
+    in->unawaited &= r->timestamp <= in->attached_at; /* The origin has kept all later ones. */
     in->full = NULL;
     note_lag(in, r->pending);
     clear_stall(in);
@@ -308,6 +312,7 @@ static void take_heartbeat(struct upstream *in, slice hdr, int64_t now)
         in->full = NULL;
         in->near = in->check.step == CHECK_DONE;
         in->idle = true;
+        in->has_backlog = false;
     }
 }
 

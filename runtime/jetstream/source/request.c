@@ -582,6 +582,14 @@ static void warn_of_expiry(const struct upstream *in, const struct answer *a)
             (const char *)s->config->name.ptr, (int)in->config->name.len, (const char *)in->config->name.ptr);
 }
 
+/* Returns true if the upstream has been attached before, without a durable consumer. A mirror does not record
+ * that across a restart, but then has had to create its consumer at its position. */
+static bool had_no_durable(const struct upstream *in)
+{
+    return !in->acknowledges &&
+           (in->start != UINT64_MAX || (upstream_is_mirror(in) && in->seq > 0 && in->check.made_durable));
+}
+
 static void run(struct upstream *in, const struct answer *a, int64_t now)
 {
     uint64_t start = awaits_first_match(in) ? 0 : start_of(a);
@@ -601,6 +609,8 @@ static void run(struct upstream *in, const struct answer *a, int64_t now)
         fail(in, setup_error(in), "the position could not be taken over", now);
         return;
     }
+    in->unawaited = takes_acks(a) && (in->unawaited || in->recreated || had_no_durable(in));
+    in->attached_at = origin_time(a);
     if (in->seq < start) {
         upstream_note_gap(in, start + 1);
         upstream_advance(in, start, origin_time(a), false);
@@ -702,6 +712,7 @@ void upstream_on_reply(struct upstream *in, const struct sourcing_msg *l, int64_
         clear(&in->offered);
         codec_out_put(&in->offered, identity);
         verify_ancestry(in, a.midge_restored_from);
+        in->unawaited = upstream_has_other_identity(in) && !in->check.from_backup;
         if (in->check.step == CHECK_PROBE)
             take_probe(in, &a, now);
         else if (accept_consumer(in, &a, now))

@@ -279,6 +279,30 @@ static void free_config(struct stream_config *c)
     free(c);
 }
 
+/* Call it before the consumer of an upstream is deleted for good. */
+static void warn_of_backlog(const struct upstream *in)
+{
+    const struct sourcing *s = in->all;
+    if (in->acknowledges && in->has_backlog && !in->config->has_consumer && in->state != UPSTREAM_SEALED)
+        source_log(
+            s, 2,
+            "JetStream stream '%.*s > %.*s' gives up its consumer on '%.*s' with messages that it has not "
+            "copied. The origin drops those that no other consumer needs",
+            (int)s->account.len, (const char *)s->account.ptr, (int)s->config->name.len,
+            (const char *)s->config->name.ptr, (int)in->config->name.len, (const char *)in->config->name.ptr);
+}
+
+static bool has_successor(const struct upstream *in)
+{
+    const struct sourcing *s = in->all;
+    for (size_t i = 0; i < s->count; i++) {
+        if (s->slots[i] != NULL && s->slots[i]->wanted &&
+            slice_eq(s->slots[i]->config->name, in->config->name))
+            return true;
+    }
+    return false;
+}
+
 /* Those that the last configuration had and this one has not. true: there is another set of them than before.
  */
 static bool drop_unwanted(struct sourcing *s, const struct stream_config *old)
@@ -290,6 +314,8 @@ static bool drop_unwanted(struct sourcing *s, const struct stream_config *old)
             continue;
         changed = changed || !in->placed || !in->wanted;
         if (!in->wanted) {
+            if (in->has_backlog && !has_successor(in))
+                warn_of_backlog(in);
             if (!handover_retire(in, old)) {
                 upstream_remove_consumer(in, old);
                 (void)source_erase_facts(s, codec_out_slice(&in->name)); /* or else the next start does */
@@ -409,8 +435,10 @@ void sourcing_leave(struct sourcing *s)
 {
     handovers_settle(s, true, 0);
     for (size_t i = 0; i < s->count; i++) {
-        if (s->slots[i] != NULL)
-            upstream_remove_consumer(s->slots[i], s->config);
+        if (s->slots[i] == NULL)
+            continue;
+        warn_of_backlog(s->slots[i]);
+        upstream_remove_consumer(s->slots[i], s->config);
     }
 }
 
@@ -517,6 +545,7 @@ static void seal(struct upstream *in)
         return;
     upstream_confirm(in);
     stop(in);
+    warn_of_backlog(in);
     upstream_remove_consumer(in, in->all->config);
     in->state = UPSTREAM_SEALED;
 }

@@ -119,15 +119,18 @@ struct upstream {
     uint64_t lag;
     uint64_t missed;           /* origin sequences that an unfiltered source has had to pass over */
     bool idle;                 /* a consumer of it has had nothing more to deliver */
+    bool has_backlog;          /* the origin had further messages for it when it last sent or offered one */
     bool near;                 /* it is close to the origin's end */
     int64_t last_received;     /* time of the last reply, message or heartbeat, or STORE_TIME_NONE */
+    int64_t attached_at;       /* when it last got its consumer, by the origin's clock */
     int64_t began;             /* when the upstream was created */
     struct codec_out identity; /* of the origin that was last accepted; may be empty */
     struct codec_out offered;  /* of the origin that replies now; may be empty */
     struct last_copied last;
     struct origin_check check;
-    bool unrecorded;     /* the stream's history may lack a change of its state */
-    bool recreated;      /* the position has gone back, and nothing has been stored since */
+    bool unrecorded; /* the stream's history may lack a change of its state */
+    bool recreated;  /* the position has gone back, and nothing has been stored since */
+    bool unawaited;  /* before `attached_at`, the origin may have dropped messages for lack of its consumer */
     bool ignores_probes; /* its last reply followed a probe that timed out */
     const char *full;    /* the limit of this stream that refused the last message, or NULL */
     bool reported;       /* the log has said that the upstream is full or cannot reach its origin */

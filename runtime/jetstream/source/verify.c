@@ -75,13 +75,34 @@ int64_t upstream_time_to_record(const struct upstream *in, int64_t ts, int64_t n
     return latest > stream_wall(in->all->options.stream, now) + CLOCK_MARGIN ? latest : STORE_TIME_NONE;
 }
 
+/* Logs the first gap of an upstream that is `unawaited`, and returns true then. With a filter, only a gap
+ * before the consumer's start shows that messages are gone. */
+static bool note_drop(struct upstream *in, uint64_t seq)
+{
+    const struct sourcing *s = in->all;
+    const struct stream_source *o = in->config;
+    uint64_t from = in->seq < o->opt_start_seq ? o->opt_start_seq : in->seq + 1;
+    if (!in->unawaited || seq <= from || (in->seq == 0 && o->has_opt_start_time) ||
+        (is_filtered(o) && in->state == UPSTREAM_RUNNING))
+        return false;
+    in->unawaited = false;
+    source_log(s, 2,
+               "JetStream stream '%.*s > %.*s' misses %ssequences %" PRIu64 " to %" PRIu64
+               " of its %s '%.*s'. The origin dropped them before this stream attached, after it was created "
+               "again or its retention changed",
+               (int)s->account.len, (const char *)s->account.ptr, (int)s->config->name.len,
+               (const char *)s->config->name.ptr, is_filtered(o) ? "any matches among " : "", from, seq - 1,
+               upstream_is_mirror(in) ? "mirror" : "source", (int)o->name.len, (const char *)o->name.ptr);
+    return true;
+}
+
 /* A mirror shows a gap in its own sequences, and a source does not. With a filter, gaps are expected. The log
  * gets a line whenever the total has gained a binary digit, because overwritten keys make many gaps. */
 void upstream_note_gap(struct upstream *in, uint64_t seq)
 {
     const struct sourcing *s = in->all;
     uint64_t before = in->missed;
-    if (upstream_is_mirror(in) || in->seq == 0 || is_filtered(in->config))
+    if (note_drop(in, seq) || upstream_is_mirror(in) || in->seq == 0 || is_filtered(in->config))
         return;
     in->missed += seq - in->seq - 1;
     if ((in->missed ^ before) > before)

@@ -10,8 +10,14 @@
  * messages up to that restart for the consumer that replaces it.
  *
  * FACT_AWAITED: An interest stream was restored, and the consumers that it had at the backup are not all
- * back. It keeps the restored messages that match no consumer. */
+ * back. It keeps the restored messages that match no consumer.
+ *
+ * FACT_AWAITED with the name UNASSIGNED: A replicated interest stream was restored with these durables. Until
+ * the meta group has assigned them, only the server that received the backup has them. Whichever replica
+ * leads keeps all messages meanwhile. */
 #include "jetstream/stream/stream_private.h"
+
+#include "jetstream/stream/restored.h"
 
 #include <midge/subject.h>
 
@@ -64,6 +70,92 @@ bool absent_awaited_may_need(const struct stream *s, uint64_t seq)
     return take_uv(&r) != s->consumer_registry.workers && seq <= take_uv(&r);
 }
 
+/* ---- the durables of a restored stream. The value of the fact is their names, each after its length. ----
+ */
+
+#define UNASSIGNED SLICE_LIT("unassigned")
+
+bool stream_await_assignments(struct stream *s)
+{
+    const struct consumer_registry *m = &s->consumer_registry;
+    struct byte_buf names = {0};
+    bool awaits = s->config.retention == RETENTION_INTEREST && s->config.num_replicas > 1;
+    for (size_t i = 0; awaits && i < m->count; i++) {
+        slice name = m->list[i]->config->durable_name;
+        if (name.len > 0) {
+            buf_uv(&names, name.len);
+            buf_slice(&names, name);
+        }
+    }
+    /* The backup may have the fact of an earlier restore, which an empty value erases. */
+    bool ok = !names.failed &&
+              ((names.len == 0 && facts_get(&s->facts, FACT_AWAITED, UNASSIGNED) == NULL) ||
+               history_set(s, &(struct fact){FACT_AWAITED, UNASSIGNED, buf_view(&names), stream_last(s)}));
+    buf_free(&names);
+    history_log_flush(s);
+    return ok;
+}
+
+bool absent_awaits_assignments(const struct stream *s)
+{
+    return s->leads && facts_get(&s->facts, FACT_AWAITED, UNASSIGNED) != NULL;
+}
+
+static bool has_name(slice names, slice name)
+{
+    for (struct byte_reader r = byte_reader_of(names); reader_left(&r) > 0;) {
+        if (slice_eq(take_bytes(&r, take_uv(&r)), name))
+            return true;
+    }
+    return false;
+}
+
+/* A consumer that is deleted has been assigned. */
+static void note_deleted(struct stream *s, slice name)
+{
+    const struct fact *f = facts_get(&s->facts, FACT_AWAITED, UNASSIGNED);
+    struct byte_buf *deleted = &s->consumer_registry.deleted_early;
+    if (f != NULL && has_name(f->value, name) && !has_name(buf_view(deleted), name)) {
+        buf_uv(deleted, name.len);
+        buf_slice(deleted, name);
+    }
+}
+
+/* The receiver runs a consumer without a group until it is assigned. */
+static bool is_assigned(const struct stream *s, slice name)
+{
+    const struct stream_consumer *c = registry_find(&s->consumer_registry, name);
+    return c != NULL ? c->ops != &stream_consumer_engine || s->config.num_replicas <= 1
+                     : has_name(buf_view(&s->consumer_registry.deleted_early), name);
+}
+
+void absent_note_assignments(struct stream *s)
+{
+    struct consumer_registry *m = &s->consumer_registry;
+    const struct fact *f = s->leads ? facts_get(&s->facts, FACT_AWAITED, UNASSIGNED) : NULL;
+    if (f == NULL) {
+        if (m->assignments != ASSIGNMENTS_KNOWN && s->leads)
+            retention_sweep(s, 1);
+        m->assignments = ASSIGNMENTS_KNOWN;
+        return;
+    }
+    slice missing = SLICE_EMPTY;
+    for (struct byte_reader r = byte_reader_of(f->value); missing.len == 0 && reader_left(&r) > 0;) {
+        slice name = take_bytes(&r, take_uv(&r));
+        missing = is_assigned(s, name) ? SLICE_EMPTY : name;
+    }
+    if (m->assignments == ASSIGNMENTS_KNOWN && missing.len > 0 && registry_find(m, missing) == NULL)
+        stream_log(
+            s, 1,
+            "JetStream stream '%.*s > %.*s' keeps all messages until it has its backup's consumer '%.*s'",
+            (int)s->account.len, (const char *)s->account.ptr, (int)s->config.name.len,
+            (const char *)s->config.name.ptr, (int)missing.len, (const char *)missing.ptr);
+    if (m->assignments != ASSIGNMENTS_PROPOSED)
+        m->assignments = missing.len == 0 && stream_record(s, FACT_AWAITED, UNASSIGNED, SLICE_EMPTY)
+                             ? ASSIGNMENTS_PROPOSED
+                             : ASSIGNMENTS_AWAITED;
+}
+
 /* ---- durables with mem_storage. The value of a fact is 1 if the consumer is lost, and then its filters.
  * ---- */
 
@@ -82,6 +174,8 @@ void absent_note_consumer(struct stream *s, const struct consumer_config *c, boo
     bool is_volatile = !deleted && c->mem_storage && c->durable_name.len > 0 && s->history.store != NULL &&
                        !is_replicated(s) && s->config.retention == RETENTION_INTEREST;
     const slice *filters = c->filter_subjects.count > 0 ? c->filter_subjects.items : &c->filter_subject;
+    if (deleted)
+        note_deleted(s, c->durable_name);
     if (is_volatile)
         buf_u8(&value, 0);
     for (size_t i = 0; is_volatile && (i == 0 || i < c->filter_subjects.count); i++) {

@@ -123,10 +123,15 @@ static enum store_rc replace(struct stream *s, const struct incoming *d, uint64_
         !is_replicated(s) && s->policy.current.limits.max_per_subject == 1 && !d->no_interest &&
         slice_eq(subject, d->subject))
         return STORE_OK;
-    if (d->entry->batch.len == 0)
-        return rollup == ROLLUP_NONE ? STORE_OK
-                                     : remove_older(s, rollup == ROLLUP_SUBJECT ? subject : SLICE_EMPTY, seq);
-    return bulk_removal_after_batch(s, seq, rollup, subject);
+    if (d->entry->batch.len > 0)
+        return bulk_removal_after_batch(s, seq, rollup, subject);
+    if (rollup == ROLLUP_NONE)
+        return STORE_OK;
+    bool is_expiry = header_found(&d->headers, HEADER_MARKER_REASON);
+    s->on_request += !is_expiry;
+    enum store_rc rc = remove_older(s, rollup == ROLLUP_SUBJECT ? subject : SLICE_EMPTY, seq);
+    s->on_request -= !is_expiry;
+    return rc;
 }
 
 /* Removes what the message replaces, and the schedule that it ends. After an error the message must not be
@@ -216,6 +221,41 @@ static enum stream_applied refused_by_rule(struct stream *s, const struct incomi
     return own ? not_stored(s, d, STORE_NO_MEMORY) : refused(s, d);
 }
 
+/* Returns how many messages the limits may remove during this append without a loss. That is all of them,
+ * unless the message is a delete marker or the last one of a schedule. Those replace another message, but the
+ * limits come first. Replicas of the Go server do the same, so the leader only warns. */
+static uint64_t harmless_evictions(const struct incoming *d, struct store_state *before)
+{
+    struct stream *s = d->s;
+    struct store_subject_state schedule = {0};
+    if (d->hdr.len == 0 || !s->leads || d->entry->mirrored || d->entry->copied || d->entry->batch.len > 0 ||
+        header_found(&d->headers, HEADER_STREAM_SOURCE))
+        return UINT64_MAX;
+    slice ended = schedule_ended_by(d);
+    if (ended.len == 0 && !header_found(&d->headers, HEADER_MARKER_REASON))
+        return UINT64_MAX;
+    const struct store_limits *l = &s->policy.current.limits;
+    store_state(s->store, before);
+    uint64_t bytes = before->bytes + message_size(s->config.storage, d->subject, d->hdr, d->data);
+    if (!(l->max_msgs > 0 && before->msgs >= (uint64_t)l->max_msgs) &&
+        !(l->max_bytes > 0 && bytes > (uint64_t)l->max_bytes))
+        return UINT64_MAX;
+    return ended.len > 0 && store_subject_state(s->store, ended, &schedule) == STORE_OK &&
+           schedule.first == before->first;
+}
+
+static void warn_of_eviction(const struct incoming *d, const struct store_state *before, uint64_t harmless)
+{
+    struct store_state after;
+    store_state(d->s->store, &after);
+    if (after.first > before->first && before->msgs + 1 - after.msgs > harmless)
+        warn_of_full_stream(d->s,
+                            schedule_ended_by(d).len > 0
+                                ? "has evicted its oldest message for the last message of a schedule on"
+                                : "has evicted its oldest message for the delete marker of",
+                            d->subject, d->now);
+}
+
 static enum stream_applied store_it(struct stream *s, struct incoming *d, int64_t now, uint64_t *seq)
 {
     if (reserve(s, d) != VERDICT_PASS || rule_ttl(d) != VERDICT_PASS) {
@@ -236,11 +276,15 @@ static enum stream_applied store_it(struct stream *s, struct incoming *d, int64_
     uint64_t last = 0;
     bool copied = republish_to(s, d->subject, now, &copy_to) && dead_copy_addressee(d->hdr).len == 0 &&
                   (stream_last_of(s, d->subject, &last) == STORE_OK || s->tier != NULL);
+    struct store_state before;
+    uint64_t harmless = harmless_evictions(d, &before);
     enum store_rc rc = history_begin(d) ? store_append(s->store, &a, d->ts, seq) : STORE_NO_MEMORY;
     if (rc != STORE_OK) {
         history_abort(d);
         return not_stored(s, d, rc);
     }
+    if (harmless != UINT64_MAX)
+        warn_of_eviction(d, &before, harmless);
     accepted(s, d, *seq);
     expiry_stored(s, d->ttl, sooner(d->ts, stream_wall(s, now)));
     if (s->tier != NULL && is_replicated(s))
@@ -406,11 +450,23 @@ static enum stream_applied changed(enum store_rc rc)
     return rc == STORE_OK ? STREAM_APPLIED : refused_alike ? STREAM_REFUSED : STREAM_BROKEN;
 }
 
+/* With delete markers, the stream removes expired messages by entries of its own. */
+static enum store_rc apply_removal(struct stream *s, const struct stream_entry *e, uint64_t *count)
+{
+    bool removed = false, is_expiry = e->sourced && s->policy.current.limits.marker_ttl_ns > 0;
+    s->on_request += !is_expiry;
+    enum store_rc rc = e->kind == STREAM_PURGE
+                           ? store_purge(s->store, e->message.subject, e->seq, e->count, count)
+                           : remove_one(s, e->seq, e->erase, e->why, &removed);
+    s->on_request -= !is_expiry;
+    if (e->kind == STREAM_REMOVE)
+        *count = removed;
+    return rc;
+}
+
 enum stream_applied stream_apply(struct stream *s, const struct stream_entry *e, int64_t now, uint64_t *seq)
 {
-    enum store_rc rc;
     uint64_t number;
-    bool removed = false;
     if (seq == NULL)
         seq = &number;
     bool is_free = s->removal == NULL || e->kind == STREAM_REMOVE || stream_finish_removal(s) == STORE_OK;
@@ -428,11 +484,8 @@ enum stream_applied stream_apply(struct stream *s, const struct stream_entry *e,
     case STREAM_FACT:
         return changed(stream_apply_fact(s, e->message.data, stream_last(s)));
     case STREAM_REMOVE:
-        rc = remove_one(s, e->seq, e->erase, e->why, &removed);
-        *seq = removed;
-        return changed(rc);
     case STREAM_PURGE:
-        return changed(store_purge(s->store, e->message.subject, e->seq, e->count, seq));
+        return changed(apply_removal(s, e, seq));
     }
     return STREAM_REFUSED;
 }

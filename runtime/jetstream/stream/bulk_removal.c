@@ -241,8 +241,10 @@ enum store_rc bulk_removal_end_batch(struct stream *s)
         const slice rest = slice_make(r.p, reader_left(&r));
         const struct replacement e = take_replacement(&r);
         bool is_long = e.below > 0 && s->tier == NULL && (has_many(s, e.filter) || turn_spent() > deadline);
+        s->on_request++;
         if (e.below > 0)
             rc = is_long ? make_room(s, &e) : store_purge(s->store, e.filter, e.below, 0, &purged);
+        s->on_request--;
         if (rc == STORE_OK && is_long && !would_evict(s)) {
             rc = begin(s, (struct request){.batch = rest}, turn_allows(LONG_STEP_BUDGET));
             break;

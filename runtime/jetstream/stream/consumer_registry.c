@@ -22,6 +22,7 @@ void registry_free(struct consumer_registry *m)
     filter_index_free(m->filters);
     buf_free(&m->gone);
     buf_free(&m->lost);
+    buf_free(&m->deleted_early);
     buf_free(&m->settled);
     buf_free(&m->unproven);
     free(m->list);
@@ -155,7 +156,8 @@ void stream_set_migrating(struct stream *s, bool migrating)
 bool stream_may_lack_consumers(const struct stream *s)
 {
     const struct consumer_registry *m = &s->consumer_registry;
-    return s->config.retention == RETENTION_INTEREST && (m->migrating || m->unopened[0] != '\0');
+    return s->config.retention == RETENTION_INTEREST &&
+           (m->migrating || m->unopened[0] != '\0' || absent_awaits_assignments(s));
 }
 
 struct stream_consumer *stream_consumer_join(struct stream *s, const struct consumer_config *config,
@@ -249,11 +251,16 @@ void stream_consumer_leave(struct stream *s, struct stream_consumer *who, bool d
         retention_sweep(s, m->count == 0 ? 1 : floor + 1);
 }
 
+const struct stream_consumer *registry_find(const struct consumer_registry *m, slice name)
+{
+    size_t at = place_of(m, name);
+    return at < m->count && slice_eq(name_of(m->list[at]->config), name) ? m->list[at] : NULL;
+}
+
 void *stream_consumer_find(const struct stream *s, slice name)
 {
-    const struct consumer_registry *m = &s->consumer_registry;
-    size_t at = place_of(m, name);
-    return at < m->count && slice_eq(name_of(m->list[at]->config), name) ? m->list[at]->consumer : NULL;
+    const struct stream_consumer *c = registry_find(&s->consumer_registry, name);
+    return c != NULL ? c->consumer : NULL;
 }
 
 bool stream_consumer_from(const struct stream *s, slice name, size_t skip, struct holder_consumer *out)
@@ -370,14 +377,16 @@ static void wake(struct consumer_registry *m, uint64_t visible)
 
 /* ---- removals ---- */
 
-void registry_removed(struct consumer_registry *m, uint64_t seq, slice subject)
+void registry_removed(struct consumer_registry *m, uint64_t seq, slice subject, bool evicted)
 {
     if (m->holder != NULL)
         m->holder->removed(m->holder, seq, subject);
+    m->some_requested |= !evicted && m->count > 0;
     if (m->count == 0 || m->many_gone)
         return;
     m->many_gone = seq == 0 || m->gone.len > GONE_MAX;
     buf_u64(&m->gone, seq);
+    buf_u8(&m->gone, evicted);
     buf_u32(&m->gone, (uint32_t)subject.len);
     buf_slice(&m->gone, subject);
     m->many_gone |= m->gone.failed;
@@ -402,19 +411,22 @@ static void report_removed(struct stream *s, int64_t now)
     struct byte_buf gone = m->gone;
     struct byte_reader r = byte_reader_of(buf_view(&gone));
     struct store_state st;
-    bool many = m->many_gone;
+    bool many = m->many_gone, all_evicted = !m->some_requested;
     m->gone = (struct byte_buf){0};
-    m->many_gone = false;
+    m->many_gone = m->some_requested = false;
     while (!many && reader_left(&r) > 0) {
         struct removal one = {take_u64(&r), now};
+        s->view.evicted = take_u8(&r) != 0;
         s->view.removed_subject = take_bytes(&r, take_u32(&r));
         filter_index_each(m->filters, s->view.removed_subject, notify_removed, &one, &many);
     }
     s->view.removed_subject = SLICE_EMPTY;
     buf_free(&gone);
     store_state(s->store, &st);
+    s->view.evicted = all_evicted;
     if (many)
         registry_purged(s, &(struct stream_purged){.first = 1, .last = st.last, .some = true}, now);
+    s->view.evicted = false;
 }
 
 /* Queued removals come first: they must not be subtracted from a new count. They may cause a new count

@@ -40,7 +40,11 @@ struct consumer_registry {
     uint64_t workers;          /* the sum of the filter digests of the others */
     uint64_t proposed_workers; /* that sum plus 1 while its fact is in flight */
     struct byte_buf lost;      /* the names from absent_find_lost, each after its length */
-    uint64_t latest_start;     /* no consumer has a higher opt_start_seq */
+    /* How far this leader is with a restored stream's durables, and those of them that are deleted already.
+     */
+    enum { ASSIGNMENTS_KNOWN, ASSIGNMENTS_AWAITED, ASSIGNMENTS_PROPOSED } assignments;
+    struct byte_buf deleted_early;
+    uint64_t latest_start; /* no consumer has a higher opt_start_seq */
     struct filter_index *filters;
     struct stream_holder *holder; /* NULL: none */
     /* The name of a stored consumer that could not be opened; "*": several or unknown ones; empty: none. */
@@ -54,6 +58,7 @@ struct consumer_registry {
     struct byte_buf gone;                      /* removed messages that consumers have not been notified of */
     /* Too many messages were removed to list them, so consumers must count again. */
     bool many_gone;
+    bool some_requested;      /* not all of the queued removals are evictions */
     struct byte_buf settled;  /* acknowledged sequences that retention has yet to check */
     struct byte_buf unproven; /* those of them whose removal may not be durable, and which no sweep finds */
     uint64_t sweep_from;      /* the next sequence of the sweep; 0: no sweep is running */
@@ -68,6 +73,8 @@ bool registry_init(struct consumer_registry *, uint64_t seed);
 /* Frees the registry. All consumers must have left. */
 void registry_free(struct consumer_registry *);
 
+/* Returns NULL if no consumer has that name. */
+const struct stream_consumer *registry_find(const struct consumer_registry *, slice name);
 /* Notifies all consumers that the store has completed a read from disk. */
 void registry_fetched(const struct consumer_registry *);
 /* Records a stored message for the consumers whose filters match. registry_notify wakes them. */
@@ -75,8 +82,9 @@ void registry_stored(struct consumer_registry *, uint64_t seq, slice subject);
 /* Records every sequence after the last recorded one, through `last`, as a possible match of all consumers. A
  * replica's catch-up skips the messages in the tier, which it gets only through the manifest. */
 void registry_assume_stored(struct consumer_registry *, uint64_t last);
-/* Queues the removal of a message for registry_notify. Sequence 0 stands for a bulk removal. */
-void registry_removed(struct consumer_registry *, uint64_t seq, slice subject);
+/* Queues the removal of a message for registry_notify. Sequence 0 stands for a bulk removal.
+ * `evicted` says that no request has caused it. */
+void registry_removed(struct consumer_registry *, uint64_t seq, slice subject, bool evicted);
 /* Returns true if a consumer's filter matches the subject, and also on allocation failure. */
 bool registry_has_interest(struct consumer_registry *, slice subject);
 

@@ -36,6 +36,16 @@ void on_expired(void *ctx, const struct store_msg *m, enum store_expire_why why,
     buf_slice(&s->expired, m->subject);
 }
 
+void warn_of_full_stream(struct stream *s, const char *what, slice subject, int64_t now)
+{
+    if (now < s->warn_full_at)
+        return;
+    s->warn_full_at = now + 60 * NS_PER_S;
+    stream_log(s, 2, "JetStream stream '%.*s > %.*s' has no room, and %s '%.*s'", (int)s->account.len,
+               (const char *)s->account.ptr, (int)s->config.name.len, (const char *)s->config.name.ptr, what,
+               (int)slice_first(subject, 256).len, (const char *)subject.ptr);
+}
+
 /* Its rollup removes what has expired. Returns false when a limit or the quota refuses it. */
 static bool store_marker(struct stream *s, slice subject, int64_t now)
 {
@@ -54,7 +64,10 @@ static bool store_marker(struct stream *s, slice subject, int64_t now)
                              .as_stored = true,
                              .ts = stream_wall(s, now),
                              .message = {.subject = subject, .hdr = codec_out_slice(&out)}};
-    return stream_ingest(s, &e, now) != STREAM_REFUSED;
+    bool refused = stream_ingest(s, &e, now) == STREAM_REFUSED;
+    if (refused && !s->config.sealed && s->leads)
+        warn_of_full_stream(s, "omits the delete marker of", subject, now);
+    return !refused;
 }
 
 static bool is_newest(struct stream *s, slice subject, uint64_t seq)
@@ -84,7 +97,8 @@ static void handle_expired(struct stream *s, bool late, int64_t now)
         uint64_t seq = take_u64(&r);
         bool marker = take_u8(&r) != 0;
         slice subject = take_bytes(&r, take_u32(&r));
-        struct stream_entry gone = {.kind = STREAM_REMOVE, .seq = seq, .ts = stream_wall(s, now)};
+        struct stream_entry gone = {
+            .kind = STREAM_REMOVE, .sourced = true, .seq = seq, .ts = stream_wall(s, now)};
         /* A marker would follow a write that is in flight, and its rollup would remove the new value. */
         marker =
             marker && inflight_find(&s->inflight, subject) == NULL && (!late || is_newest(s, subject, seq));

@@ -180,8 +180,10 @@ void stream_remove(struct stream *s, uint64_t seq, bool erase, stream_done_fn do
     struct js_failure why = {0};
     bool removed = false;
     stream_roll_back(s, now);
+    s->on_request++;
     if (may(s, s->config.deny_delete, JS_ERR_STREAM_MSG_DELETE_FAILED, "message delete not permitted", &why))
         (void)remove_one(s, seq, erase, &why, &removed);
+    s->on_request--;
     if (removed)
         stream_when_durable(s, done, ctx, 1);
     else

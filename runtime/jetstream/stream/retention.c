@@ -119,7 +119,9 @@ static enum store_rc let_go(struct stream *s, uint64_t seq)
         return STORE_OK;
     if (is_replicated(s) && s->leads)
         return s->options.log.propose(s->options.log.ctx, &e) ? STORE_OK : STORE_WRITE_FAILED;
+    s->on_request++;
     enum store_rc rc = store_remove(s->store, seq, STORE_REMOVE, &removed);
+    s->on_request--;
     note_release(&s->consumer_registry, seq, rc);
     return rc;
 }
@@ -327,6 +329,8 @@ bool retention_step(struct stream *s)
     if (s->consumer_registry.holds > 0 || may_lack_workers(s))
         return false;
     absent_note_workers(s);
+    if (s->config.retention == RETENTION_INTEREST)
+        absent_note_assignments(s);
     bool more = settle(s);
     look_at_early(s);
     return sweep(s) || more;

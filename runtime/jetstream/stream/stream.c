@@ -57,7 +57,8 @@ static void on_changed(void *ctx, int64_t msgs, int64_t bytes, uint64_t seq, sli
     if (s->purging)
         purge_note_change(s, msgs, seq, subject);
     else if (msgs < 0 || is_back)
-        registry_removed(&s->consumer_registry, seq, subject);
+        registry_removed(&s->consumer_registry, seq, subject,
+                         !is_back && s->on_request == 0 && s->removal == NULL);
     if (msgs > 0) {
         bytes -= s->reserved;
         s->reserved = 0;

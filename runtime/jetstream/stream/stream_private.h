@@ -148,6 +148,7 @@ struct stream {
     struct bulk_removal *removal; /* bulk_removal.h; or NULL */
     struct purge *purges;         /* running and queued purges, oldest first */
     bool purging;                 /* a purge step is running: its removals are reported together */
+    unsigned on_request;          /* not 0 while a delete or a rollup removes messages, and no limit does */
     struct fetcher *fetchers;
     size_t fetcher_count;
     bool fetched;
@@ -169,6 +170,7 @@ struct stream {
     struct mappings mappings;
     uint64_t mapped;        /* subjects transformed so far */
     int64_t warn_of_age_at; /* no warning about a schedule that max_age will end before this time */
+    int64_t warn_full_at;   /* no warning about a full stream's markers and schedules before this time */
     int64_t warn_again;     /* no warning about republishing or schedules before this time */
 
     /* Scratch buffers for rewritten and republished messages. */
@@ -422,6 +424,8 @@ static inline int64_t sooner(int64_t a, int64_t b)
 
 /* Implements store_hooks.expired: queues the message for a removal or a delete marker. */
 void on_expired(void *ctx, const struct store_msg *, enum store_expire_why, bool last_of_subject);
+/* Logs, at most once a minute, what a full stream has done for a message of its own on the subject. */
+void warn_of_full_stream(struct stream *, const char *what, slice subject, int64_t now);
 /* Takes one step of expiry. Returns true if more messages are due. */
 bool expire(struct stream *, size_t budget, int64_t now);
 /* Advances `expire_at` for a message that was just stored. */
@@ -596,6 +600,10 @@ void history_log_close(struct stream *);
 /* Records a change of a copied work queue's workers, or that a restored interest stream has its consumers
  * again. Call it in each turn. */
 void absent_note_workers(struct stream *);
+/* Records that the durables of a restored stream have been assigned. Call it in each turn. */
+void absent_note_assignments(struct stream *);
+/* Returns true if this replica leads, and still awaits that. */
+bool absent_awaits_assignments(const struct stream *);
 /* Records that a consumer has joined, has changed or is deleted. */
 void absent_note_consumer(struct stream *, const struct consumer_config *, bool deleted);
 /* Finds the consumers that a restart has ended, after the others have joined. */

@@ -1,5 +1,6 @@
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/replica/replica.h"
+#include "jetstream/stream/restored.h"
 
 static void end(struct js_goal *g, enum js_goal_result result)
 {
@@ -74,7 +75,10 @@ static bool open_all(struct js_goal *g)
         return js_fail(&g->failure, JS_ERR_INSUFFICIENT_RESOURCES);
     if (g->restored != NULL && !hosted_source_track(h)) /* for the first Raft snapshot */
         return js_fail(&g->failure, JS_ERR_INSUFFICIENT_RESOURCES);
-    return js_load_open_consumers(h, g->consumers, &g->failure);
+    if (!js_load_open_consumers(h, g->consumers, &g->failure))
+        return false;
+    return g->restored == NULL || stream_await_assignments(h->engine) ||
+           js_fail(&g->failure, JS_ERR_INSUFFICIENT_RESOURCES);
 }
 
 bool stream_goal_reach(struct js_goal *g)
