@@ -118,8 +118,10 @@ static void run_account_backup(void)
         }
         s->directory = path_in(writing, s->name);
         path_check(mkdir(s->directory, 0700) == 0, "create", s->directory);
+        account_redrives_before(s);
         struct arena *outer = cli_scope_begin();
         s->backup.totals = backup_save(slice_str(s->name), s->directory, true);
+        account_redrives_after(all, s);
         print_step(++step, all, s, describe(s->backup.totals));
         cli_scope_end(outer);
         saved++;

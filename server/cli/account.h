@@ -2,6 +2,7 @@
  *
  *   account.c          the commands      account_files.c  the directory
  *   account_replace.c  --replace         account_order.c  the order of the streams
+ *   account_redrives.c redrives during a backup
  *
  * Results live in the current scope, and a failure ends the process (cli.h). */
 #ifndef SERVER_CLI_ACCOUNT_H
@@ -16,6 +17,10 @@ struct account_stream {
     const char *directory;
     slice record; /* empty in a backup of the `nats` tool */
     slice info;   /* the server's reply; empty if it has no such stream */
+
+    /* These belong to account_redrives.c. */
+    struct letter_route *routes; /* from this stream to those that take its dead letters */
+    slice consumers;             /* their infos, just before the stream's backup */
 
     /* These belong to account_order.c. */
     struct order_rule *rules; /* that put this stream before another */
@@ -58,6 +63,17 @@ void account_files_check(struct account_stream *);
 /* Deletes the streams that have an `info`, unless a restore is known to fail. Returns whether there were any.
  * The backups must be checked. */
 bool account_delete_existing(struct account_streams);
+
+/* ==== account_redrives.c
+ *
+ * A stream is backed up before its dead-letter stream. A job that is redriven between the two is in neither.
+ */
+
+/* Records that `dead` takes dead letters of `origin`. */
+void account_redrives_watch(struct account_stream *origin, struct account_stream *dead);
+/* Call these around the backup of each stream. The second fails if a job may be missing. */
+void account_redrives_before(struct account_stream *);
+void account_redrives_after(struct account_streams, const struct account_stream *);
 
 /* ==== account_order.c */
 

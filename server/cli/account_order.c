@@ -88,8 +88,10 @@ static void order_dead_letters(struct account_streams all, struct account_stream
              !listens && json_next(&w);)
             listens = codec_subject_collide(subject, json_get_text(w.value, ""));
         cli_scope_end(outer);
-        if (listens)
+        if (listens) {
             add_rule(s, &all.items[i], RULE_NEEDED);
+            account_redrives_watch(s, &all.items[i]);
+        }
     }
 }
 

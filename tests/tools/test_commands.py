@@ -508,6 +508,47 @@ def test_order_of_an_account_backup(p):
     assert restored == [*"ABCEDFG", "OBJ_x", "Z"]
 
 
+def pausing_proxy(port, marker, action):
+    """Forwards one connection, and calls `action` before it first passes `marker` to the server. Returns its port."""
+    listener = socket.create_server(("127.0.0.1", 0))
+
+    def forward(source, sink, pending):
+        with contextlib.suppress(OSError):  # the other direction has ended the connection
+            while data := source.recv(65536):
+                if pending and marker in data:
+                    pending.pop()()
+                sink.sendall(data)
+            sink.shutdown(socket.SHUT_RDWR)
+
+    def serve():
+        with listener, listener.accept()[0] as client, socket.create_connection(("127.0.0.1", port)) as server:
+            threading.Thread(target=forward, args=(server, client, []), daemon=True).start()
+            forward(client, server, [action])
+    threading.Thread(target=serve, daemon=True).start()
+    return listener.getsockname()[1]
+
+
+def test_redrive_during_an_account_backup(p):
+    p.program = MIDGE
+    port = p.serve("jetstream { store_dir: js }")[1]
+    p.run("stream", "add", "Q", "--retention", "work")
+    p.run("stream", "add", "DEAD")
+    p.run("consumer", "add", "Q", "w", "--dead-letter", "DEAD")
+    p.run("pub", "-J", "Q", "job", "--count", "2")
+    p.run("consumer", "next", "Q", "w", "--term", "--count", "2")
+    while p.json("stream", "info", "Q")["state"]["messages"] > 0:
+        time.sleep(0.05)
+
+    def back_up(meanwhile, code):
+        proxy = pausing_proxy(port, b"STREAM.SNAPSHOT.DEAD", lambda: p.run(*meanwhile.split()))
+        return p.run("account", "backup", "b", "-f", "-s", f"127.0.0.1:{proxy}", code=code)
+    back_up("stream rmm DEAD 1 -f", 0)
+    earlier = p.run("account", "verify", "b")
+    assert "Q > w has redriven" in back_up("consumer redrive Q w", REFUSED)
+    assert p.run("account", "verify", "b") == earlier
+    assert "Q: 1 messages" in p.run("account", "backup", "b", "-f")
+
+
 def test_interrupted_account_backup(p):
     port, b = small_account(p), p.dir / "b"
     first = p.run("account", "verify", "b")

@@ -1,0 +1,79 @@
+/* Detects a redrive between the backup of a stream and that of its dead-letter stream. */
+#include "server/cli/account.h"
+#include "server/cli/api.h"
+#include "server/cli/json.h"
+
+struct letter_route {
+    struct letter_route *next;
+    const struct account_stream *dead;
+    int64_t removed; /* from `dead`, before the origin's backup */
+};
+
+void account_redrives_watch(struct account_stream *origin, struct account_stream *dead)
+{
+    struct letter_route *r = origin->routes;
+    while (r != NULL && r->dead != dead)
+        r = r->next;
+    if (r != NULL || origin == dead)
+        return;
+    r = cli_alloc(sizeof *r);
+    *r = (struct letter_route){origin->routes, dead, 0};
+    origin->routes = r;
+}
+
+/* Returns an empty slice if the stream has been deleted. */
+static slice state_of(const struct account_stream *s)
+{
+    slice reply = api_try(cli_format("STREAM.INFO.%s", s->name), SLICE_EMPTY);
+    return api_error(reply) == API_STREAM_NOT_FOUND
+               ? SLICE_EMPTY
+               : json_get(api_check(reply, cli_format("stream %s", s->name)), "state");
+}
+
+static int64_t removed_from(const struct account_stream *s)
+{
+    slice state = state_of(s);
+    return (int64_t)((uint64_t)json_get_int(state, "last_seq") - (uint64_t)json_get_int(state, "messages"));
+}
+
+static slice consumers_of(const struct account_stream *s)
+{
+    return api_list(cli_format("stream %s", s->name), cli_format("CONSUMER.LIST.%s", s->name),
+                    SLICE_LIT("{}"), "consumers");
+}
+
+void account_redrives_before(struct account_stream *s)
+{
+    for (struct letter_route *r = s->routes; r != NULL; r = r->next)
+        r->removed = removed_from(r->dead);
+    if (s->routes != NULL)
+        s->consumers = consumers_of(s);
+}
+
+/* A new leader of a consumer cannot tell what its predecessor has done, and so counts as a redrive. */
+static void check_consumers(const struct account_stream *origin, const struct account_stream *dead)
+{
+    static const char mark[] = "midge_dead_letter.no_redrive_since";
+    slice now = state_of(origin).len > 0 ? consumers_of(origin) : SLICE_EMPTY;
+    for (struct json_walk was = json_walk_of(origin->consumers); json_next(&was);) {
+        slice name = json_get(was.value, "name"), since = json_get(was.value, mark);
+        for (struct json_walk is = json_walk_of(now); since.len > 0 && json_next(&is);) {
+            if (slice_eq(json_get(is.value, "name"), name) && !slice_eq(json_get(is.value, mark), since))
+                cli_fail(
+                    CLI_FAILED,
+                    "the backup may lack jobs, because consumer %s > %.*s has redriven dead letters from "
+                    "%s or changed its leader meanwhile: repeat the backup",
+                    origin->name, CLI_S(json_get_text(name, "")), dead->name);
+        }
+    }
+}
+
+void account_redrives_after(struct account_streams all, const struct account_stream *dead)
+{
+    for (const struct account_stream *s = all.items; s < all.items + all.count; s++) {
+        for (const struct letter_route *r = s->routes; r != NULL && s->consumers.len > 0; r = r->next) {
+            if (r->dead == dead && removed_from(dead) != r->removed)
+                check_consumers(s, dead);
+        }
+    }
+}
