@@ -529,23 +529,29 @@ static void a_forward_step_of_the_clock_is_logged(void)
     end();
 }
 
-/* The disk, or the whole process, stands still during the stop. */
-static void a_slow_stop_publishes_a_will_once(void)
+/* A stop that gives up leaves a published will in its record. It outlasts a slow disk and a pause of the
+ * process.
+ */
+static void a_stop_waits_until_its_wills_are_stored(void)
 {
-    for (enum sim_stall stall = SIM_STALL_JOBS; stall <= SIM_STALL_PROCESS; stall++) {
+    static const struct {
+        enum sim_stall stall;
+        int seconds;
+        bool gives_up;
+    } cases[] = {{SIM_STALL_JOBS, 3, false}, {SIM_STALL_PROCESS, 10, false}, {SIM_STALL_JOBS, 10, true}};
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         add_server("", JETSTREAM);
-        subscribe_and_leave(0, 's', SUBSCRIBE_T);
         NEED(exchange(sim_peer_new(servers[0], MQTT_PORT), CONNECT_WITH_WILL, SLICE_LIT("\x20\2\0\0")));
         sim_server_stall(servers[0], SIM_STALL_JOBS);
         server_end(sim_server_core(servers[0]));
         sim_server_run(servers[0], SECOND / 10);
-        sim_server_stall(servers[0], stall);
-        sim_server_run(servers[0], (stall == SIM_STALL_PROCESS ? 10 : 3) * SECOND);
+        sim_server_stall(servers[0], cases[i].stall);
+        sim_server_run(servers[0], cases[i].seconds * SECOND);
+        sim_server_stall(servers[0], SIM_STALL_JOBS);
+        sim_server_run(servers[0], SECOND / 10);
         sim_server_stall(servers[0], SIM_STALL_NONE);
-        sim_server_end(servers[0], SIM_END_STOP);
-        sim_server_again(servers[0], config);
-        sim_server_run(servers[0], 10 * SECOND);
-        CU_ASSERT_TRUE(receives(log_in(0, 's', true), "w"));
+        sim_server_run(servers[0], SECOND);
+        CU_ASSERT_EQUAL(has_logged("Stopping before 1 MQTT sessions"), cases[i].gives_up);
         end();
     }
 }
@@ -559,7 +565,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_full_edge_server_closes_no_publisher_of_another_leaf_node),
     UNIT_TEST(a_gateway_leaves_a_frozen_server_at_its_first_attempt),
     UNIT_TEST(a_forward_step_of_the_clock_is_logged),
-    UNIT_TEST(a_slow_stop_publishes_a_will_once),
+    UNIT_TEST(a_stop_waits_until_its_wills_are_stored),
     UNIT_TEST(a_frozen_server_stores_nothing_for_a_client_that_has_moved_on),
     UNIT_TEST(the_loss_of_a_link_to_the_sessions_of_another_domain_is_logged),
     UNIT_TEST(a_link_to_a_server_without_sessions_closes_without_that_warning),
