@@ -166,6 +166,21 @@ static void test_only_the_first_block_is_read_to_summarize_it(void)
     stop(&rig);
 }
 
+static void test_a_block_is_not_read_for_a_summary_before_its_compaction(void)
+{
+    prepare();
+    rig.o.limits.max_per_subject = 1;
+    rig.o.block_size = 2 * BLOCK; /* Smaller ones are compacted only once a second. */
+    open_with_loop(&rig);
+    for (unsigned i = 1; i <= MESSAGES; i++) {
+        put(i % 100 == 0 ? i : i % 10);
+        if (i % 2000 == 0)
+            settle();
+    }
+    check_read(TOTAL + TOTAL / 5);
+    stop(&rig);
+}
+
 static void test_counts_and_times_read_no_sealed_block(void)
 {
     uint64_t seq;
@@ -405,6 +420,7 @@ static void test_long_nested_and_frequent_subjects(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(test_only_the_first_block_is_read_to_summarize_it),
+    UNIT_TEST(test_a_block_is_not_read_for_a_summary_before_its_compaction),
     UNIT_TEST(test_counts_and_times_read_no_sealed_block),
     UNIT_TEST(test_one_entity_is_read_and_purged_by_its_windows),
     UNIT_TEST(test_a_purge_drops_blocks_unread),

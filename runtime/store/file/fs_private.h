@@ -1016,6 +1016,8 @@ enum store_rc fs_write_meta(struct file_store *, slice meta);
 enum store_rc fs_settle_meta(struct file_store *);
 /* The block has lost a message or is no longer the last: it may be worth compacting or compressing. */
 void fs_may_need_care(struct block *);
+/* Returns true if the block has so much garbage that maintenance compacts it without a pause. */
+bool block_needs_major_compaction(const struct block *);
 enum store_rc fs_maintain(struct store *, int64_t now);
 enum store_rc fs_expire_old(struct file_store *, int64_t now); /* at open, by max_age */
 enum store_rc fs_repair(struct store *, const struct store_msg *);

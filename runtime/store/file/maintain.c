@@ -30,14 +30,14 @@ static bool is_minor(const struct block *b)
     return b->raw - b->bytes < MAJOR_GAIN || (b->first == b->fs->first && b->deleted.count == 0);
 }
 
-static bool needs_major_compaction(const struct block *b)
+bool block_needs_major_compaction(const struct block *b)
 {
     return !is_last(b) && worth_compacting(b) && !is_minor(b);
 }
 
 void fs_may_need_care(struct block *b)
 {
-    if (needs_major_compaction(b))
+    if (block_needs_major_compaction(b))
         b->fs->compact_left = b->fs->maintain_left = b->fs->block_count;
     else if (!is_last(b) && worth_compressing(b))
         b->fs->maintain_left = b->fs->block_count;
@@ -143,7 +143,7 @@ static enum store_rc compact_meanwhile(struct file_store *fs, int64_t now)
         if (fs->compact_at >= blocks)
             fs->compact_at = 0;
         size_t left = fs->compact_left;
-        if (needs_major_compaction(fs->blocks[fs->compact_at]))
+        if (block_needs_major_compaction(fs->blocks[fs->compact_at]))
             rc = care_for(fs, fs->blocks[fs->compact_at], now, &worked);
         fs->compact_at += fs->block_count >= blocks;
         fs->compact_left = left - 1;

@@ -147,7 +147,8 @@ static enum store_rc list_some(struct block *b, struct store_work *w, const stru
 static enum store_rc remove_some(struct file_store *fs, struct block *b, struct store_work *w,
                                  const struct matcher *f, size_t *budget)
 {
-    struct seq_list l = {.count = 0};
+    struct seq_list l;
+    l.count = 0;
     uint64_t last = w->last < b->last ? w->last : b->last;
     enum store_rc rc = STORE_OK;
     if (f->kind == MATCH_ALL)

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #define KEPT_EMPTY_MAX (UINT64_C(1) << 20) /* bytes of a last block that stays without messages */
+#define SHORT_SUBJECT  256
 
 void fs_report(struct file_store *fs, int64_t msgs, int64_t bytes, uint64_t seq, slice subject)
 {
@@ -343,7 +344,8 @@ enum store_rc fs_remove_loaded(struct file_store *fs, struct block *b, const str
 {
     uint64_t seq = m->seq;
     uint64_t size = record_size(m->subject.len, m->hdr.len, m->data.len);
-    uint8_t *subject = malloc(m->subject.len + 1); /* the image may be evicted when a block is created */
+    uint8_t room[SHORT_SUBJECT]; /* The subject is copied, because a new block can evict the image. */
+    uint8_t *subject = m->subject.len <= sizeof room ? room : malloc(m->subject.len);
     if (subject == NULL)
         return STORE_NO_MEMORY;
     memcpy(subject, m->subject.ptr, m->subject.len);
@@ -353,7 +355,8 @@ enum store_rc fs_remove_loaded(struct file_store *fs, struct block *b, const str
         rc = record_removal(fs, b, seq, m->ts, how);
     if (rc == STORE_OK)
         rc = forget_message(fs, b, seq, slice_make(subject, m->subject.len), size, first_ts);
-    free(subject);
+    if (subject != room)
+        free(subject);
     if (rc == STORE_OK && how == REMOVAL_ERASE && !fs->encrypted)
         rc = block_erase(b, seq);
     return rc == STORE_OK ? fs_drop_if_useless(fs, b) : rc;

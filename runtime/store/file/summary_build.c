@@ -323,7 +323,7 @@ static size_t care_for(struct block *b)
     }
     if (!is_last(b) && !deserves_summary(b))
         draft_drop(b);
-    if (block_has_summary(b) || !deserves_summary(b) || !is_at_rest(b))
+    if (block_has_summary(b) || !deserves_summary(b) || !is_at_rest(b) || block_needs_major_compaction(b))
         return opens;
     start(b);
     return FILES_A_STEP;
