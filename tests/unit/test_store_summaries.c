@@ -157,12 +157,12 @@ static bool file_has(const char *name, const char *text)
 
 /* ---- costs ---- */
 
-static void test_only_the_first_block_is_read_to_summarize_it(void)
+static void test_no_block_is_read_to_summarize_it(void)
 {
     prepare();
     fill(100);
-    check_read(BLOCK + 2 * SIZE);
-    CU_ASSERT(size_of("20.fss") > 0 && size_of("20.fss") < BLOCK / 100);
+    check_read(2 * SIZE);
+    CU_ASSERT(size_of("1.fss") > 0 && size_of("20.fss") > 0 && size_of("20.fss") < BLOCK / 100);
     stop(&rig);
 }
 
@@ -419,7 +419,7 @@ static void test_long_nested_and_frequent_subjects(void)
 }
 
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_only_the_first_block_is_read_to_summarize_it),
+    UNIT_TEST(test_no_block_is_read_to_summarize_it),
     UNIT_TEST(test_a_block_is_not_read_for_a_summary_before_its_compaction),
     UNIT_TEST(test_counts_and_times_read_no_sealed_block),
     UNIT_TEST(test_one_entity_is_read_and_purged_by_its_windows),

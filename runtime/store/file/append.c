@@ -7,6 +7,7 @@
 
 #define TAIL_MOST        ((size_t)1 << 20) /* of the last block in memory, when all of it is written */
 #define TAIL_ROOM        (4 * TAIL_MOST) /* of its image, which then need not grow for the writes in flight */
+#define BUSY_PART        16 /* A stream that fills this part of its first block will likely fill it all. */
 #define RESERVE_FIRST    (UINT64_C(16) * 1024)
 #define RESERVE_STEP_MAX (UINT64_C(1024) * 1024)
 #define HISTORY_MAX      1024 /* the highest limit for each subject at which the index lists sequences */
@@ -116,6 +117,8 @@ static enum store_rc make_room(struct file_store *fs, size_t n, struct block **o
         b = last_block(fs);
         if (keeps_messages)
             draft_begin(b);
+    } else if (b->raw < fs->block_size / BUSY_PART && b->raw + n >= fs->block_size / BUSY_PART) {
+        draft_begin_late(b);
     }
     if (fs->encrypted && (b->msgs > 0 || b->raw > fs->block_size / 2)) /* A purge needs one, too. */
         upkeep_prepare_key(fs);

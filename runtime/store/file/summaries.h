@@ -73,6 +73,8 @@ enum store_rc fs_survey_summaries(struct file_store *, const struct files_list *
 
 /* Starts the draft of a new block. A block without a draft is read again after it is sealed. */
 void draft_begin(struct block *);
+/* Starts the draft of a last block that already has records, if all of them are live and in the cache. */
+void draft_begin_late(struct block *);
 /* Adds an appended record to the block's draft, and returns the signature of its subject. A message
  * must be the last that was added to the subject index. */
 struct signature draft_add(struct block *, const struct record *, struct summary_notes);

@@ -5,6 +5,7 @@
  * so that no job can bring back the subject of an erased message. */
 #include "store/file/summaries.h"
 
+#include "base/turn_work.h"
 #include "store/file/block_job.h"
 #include "store/msg_ttl.h"
 
@@ -64,16 +65,12 @@ void draft_note_lost_subject(struct block *b)
         b->draft->exceeds_index = true;
 }
 
-struct signature draft_add(struct block *b, const struct record *r, struct summary_notes notes)
+static inline struct signature add_to_draft(struct block *b, const struct record *r,
+                                            struct summary_notes notes)
 {
     struct draft *d = b->draft;
     struct signature s;
     uint32_t number = 0;
-    if (r->subject.len > 0) {
-        const struct subject_entry *e = subject_index_before_add(b->fs->subjects);
-        notes.is_new = e->last < b->base && !d->exceeds_index;
-        notes.previous = e->last_bound ? 0 : e->last;
-    }
     bool added = summary_add(d->builder, r, notes, &number);
     if (added && number < d->signatures.len / sizeof s) {
         memcpy(&s, d->signatures.ptr + number * sizeof s, sizeof s);
@@ -85,6 +82,43 @@ struct signature draft_add(struct block *b, const struct record *r, struct summa
     if (!added || d->signatures.failed || (b->raw >= d->charge_at && !charge(d, b)))
         draft_drop(b);
     return s;
+}
+
+struct signature draft_add(struct block *b, const struct record *r, struct summary_notes notes)
+{
+    if (r->subject.len > 0) {
+        const struct subject_entry *e = subject_index_before_add(b->fs->subjects);
+        notes.is_new = e->last < b->base && !b->draft->exceeds_index;
+        notes.previous = e->last_bound ? 0 : e->last;
+    }
+    return add_to_draft(b, r, notes);
+}
+
+/* [any thread] */
+static struct summary_notes notes_of(const struct record *r)
+{
+    int64_t ttl = msg_ttl(r->hdr);
+    return (struct summary_notes){.is_floor = record_is_floor(r),
+                                  .has_ttl = ttl != 0,
+                                  .has_schedule = msg_has_schedule(r->hdr),
+                                  .expires = ttl > 0 ? msg_expires(r->ts, ttl) : 0};
+}
+
+void draft_begin_late(struct block *b)
+{
+    const struct image *m = b->image;
+    struct record r;
+    if (b->draft != NULL || m == NULL || m->base != 0 || b->bytes != b->raw || b->damaged)
+        return;
+    draft_begin(b);
+    turn_spend(m->len / TURN_BYTES_A_UNIT);
+    for (size_t at = 0; b->draft != NULL && at < m->len; at += r.size) {
+        if (record_peek(m->buf->bytes + at, m->len - at, &r) != RECORD_GOOD) {
+            draft_drop(b);
+            return;
+        }
+        (void)add_to_draft(b, &r, notes_of(&r));
+    }
 }
 
 /* ---- the job ---- */
@@ -139,12 +173,7 @@ static bool add_records(struct summary_builder *builder, slice plain)
     struct record r;
     uint32_t number;
     for (size_t at = 0; record_peek(plain.ptr + at, plain.len - at, &r) == RECORD_GOOD; at += r.size) {
-        int64_t ttl = msg_ttl(r.hdr);
-        const struct summary_notes notes = {.is_floor = record_is_floor(&r),
-                                            .has_ttl = ttl != 0,
-                                            .has_schedule = msg_has_schedule(r.hdr),
-                                            .expires = ttl > 0 ? msg_expires(r.ts, ttl) : 0};
-        if (!summary_add(builder, &r, notes, &number))
+        if (!summary_add(builder, &r, notes_of(&r), &number))
             return false;
     }
     return true;
