@@ -56,7 +56,8 @@ struct journal {
     struct appender out;
     uint64_t end; /* of the file: behind the entries are zeros, or what it held before */
     struct hash_key key;
-    bool has_spare; /* SPARE is the file of a retired segment, to be used again */
+    bool is_open_ended; /* no later write shows that the last group was durable */
+    bool has_spare;     /* SPARE is the file of a retired segment, to be used again */
     uint64_t
         spoiled;     /* No file up to this generation is used again. It may hold an erased message, or a write
                         to it has failed, after which later ones may never reach the disk (files_renew). */
@@ -221,8 +222,9 @@ static int add_edit(struct journal *j, const struct journal_entry *e)
 /* Valid entries after an invalid one belong to a torn group, or follow damage. They are not repeated. Three
  * kinds state what was durable before they were written, so they still cancel earlier entries. Otherwise an
  * old removal could hit the stream that has the name now, or old bytes a block that was rewritten. */
-static int read_past_damage(struct journal *j, slice s, uint64_t generation)
+static int read_past_damage(struct journal *j, const struct leftover *l, slice s)
 {
+    const uint64_t generation = l->generation, invalid_at = l->bytes.len - s.len;
     uint8_t salt[SALT_SIZE];
     struct journal_entry e;
     int rc = 0;
@@ -231,6 +233,7 @@ static int read_past_damage(struct journal *j, slice s, uint64_t generation)
     while (rc == 0 && s.len >= ENTRY_HEAD + STORE_SUM_SIZE) {
         size_t n = get_u64(s.ptr + 8) == generation ? read_entry(s, &key, generation, &e) : 0;
         j->damaged |= n > 0 && (get_u32(s.ptr + 20) & OPENS_GROUP) != 0;
+        j->damaged |= n > 0 && e.kind == JOURNAL_VOID && e.offset > invalid_at;
         if (n > 0 && (e.kind == JOURNAL_MKDIR || e.kind == JOURNAL_VOID))
             drop_claims(j, e.path, e.block);
         if (n > 0 && j->edit_count > 0 && (e.kind == JOURNAL_MKDIR || e.kind == JOURNAL_FORGET))
@@ -242,7 +245,6 @@ static int read_past_damage(struct journal *j, slice s, uint64_t generation)
 
 static int read_entries(struct journal *j, size_t index, slice s, const struct hash_key *key)
 {
-    uint64_t generation = j->left[index].generation;
     struct journal_entry e;
     size_t n, before = j->edit_count, whole = before;
     int rc = 0;
@@ -256,7 +258,7 @@ static int read_entries(struct journal *j, size_t index, slice s, const struct h
     }
     j->edit_count = whole;
     j->left[index].has_edits = whole > before;
-    return rc == 0 ? read_past_damage(j, s, generation) : rc;
+    return rc == 0 ? read_past_damage(j, &j->left[index], s) : rc;
 }
 
 static bool header_is_valid(const uint8_t *h, uint64_t generation)
@@ -283,7 +285,7 @@ static int read_segment(struct journal *j, size_t index)
     struct leftover *l = &j->left[index];
     slice s = buf_view(&l->bytes);
     if (s.len < HEADER || !check_header(l->bytes.ptr, l->generation))
-        return read_past_damage(j, s, l->generation); /* An unfinished segment has no entries. */
+        return read_past_damage(j, l, s); /* An unfinished segment has no entries. */
     struct hash_key key = key_of(s.ptr + 24);
     if (get_u32(s.ptr + 8) > VERSION)
         return -EPROTONOSUPPORT;
@@ -570,6 +572,7 @@ int journal_roll(struct journal *j)
     if (rc == 0)
         rc = disk_sync_dir(j->disk, j->dir);
     j->end = there.size;
+    j->is_open_ended = false;
     j->may_repeat &= rc < 0;
     if (rc < 0 && j->file != NULL) {
         disk_close(j->file);
@@ -693,7 +696,25 @@ size_t journal_group_size(const struct journal *j)
 
 int journal_flush(struct journal *j)
 {
+    j->is_open_ended |= journal_group_size(j) > 0;
     return note_result(j, appender_flush(&j->out, j->file));
+}
+
+/* Two void entries without a path cancel nothing. The first fills the page, so that the second survives the
+ * loss of the group's last one. */
+int journal_confirm(struct journal *j)
+{
+    static const uint8_t zeros[DISK_PAGE];
+    if (!j->is_open_ended || j->file == NULL)
+        return 0;
+    const uint64_t durable = j->out.size, filled = durable + ENTRY_HEAD + STORE_SUM_SIZE;
+    journal_add(
+        j, &(struct journal_entry){.kind = JOURNAL_VOID,
+                                   .bytes = slice_make(zeros, (size_t)(disk_whole_pages(filled) - filled))});
+    journal_add(j, &(struct journal_entry){.kind = JOURNAL_VOID, .offset = durable});
+    int rc = journal_flush(j);
+    j->is_open_ended = false;
+    return rc;
 }
 
 uint64_t journal_generation(const struct journal *j)

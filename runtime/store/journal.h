@@ -27,7 +27,7 @@ struct storage_file;
 enum journal_kind {
     JOURNAL_BYTES, /* a claim: `bytes` belong at `offset` of block `block` of the store `path` */
     JOURNAL_VOID,  /* cancels the earlier claims of the store `path`, as MKDIR and REMOVE do; only those of
-                      `block` if that is not 0 */
+                      `block` if that is not 0. Without a path, the segment was durable up to `offset`. */
     /* The edits: */
     JOURNAL_PUT,    /* the file `path` holds exactly `bytes` */
     JOURNAL_WRITE,  /* the file has `bytes` at `offset`. Offset 0 starts the file, and creates it. */
@@ -58,6 +58,9 @@ int journal_close(struct journal *, bool clean);
 void journal_add(struct journal *, const struct journal_entry *);
 int journal_flush(struct journal *);
 size_t journal_group_size(const struct journal *);
+/* Writes that the last group was durable, unless it has done so. Without a later group, a start would take
+ * damage to that one for a write that the crash has interrupted. It fails as journal_flush does. */
+int journal_confirm(struct journal *);
 
 /* The generation that takes entries now; `full` when the next group begins a new one. */
 uint64_t journal_generation(const struct journal *);

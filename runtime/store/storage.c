@@ -90,7 +90,7 @@ int storage_open(const struct storage_options *opt, struct storage **out)
     if (journal_was_damaged(st->journal))
         storage_warn(st,
                      "JetStream found damage in the journal in \"%s\". After a power cut, the changes that "
-                     "follow the damage may be lost",
+                     "follow the damage may be lost. This start cannot notice a missing block",
                      st->dir);
     st->may_repeat = journal_may_repeat(st->journal);
     queue_init(&st->waiting);
@@ -278,6 +278,7 @@ static void sync_by_journal(struct storage *st, struct storage_job *jobs)
         rc = journal_flush(st->journal);
     if (rc < 0)
         st->journal_broken = true;
+    atomic_store_explicit(&st->quiet, 0, memory_order_relaxed);
     if (rc < 0 || before / MEASURE_EACH != journal_size(st->journal) / MEASURE_EACH)
         storage_check_space(st);
     for (struct storage_job *j = jobs; j != NULL; j = j->next) {
@@ -517,6 +518,7 @@ bool storage_run(struct storage *st)
     else if (jobs != NULL)
         run_group(st, jobs);
     storage_shed_erased(st);
+    storage_confirm_journal(st);
     bool closed = st->opt.wake_bulk == NULL &&
                   (storage_sync_laggard(st) || storage_close_released(st) || storage_empty_trash(st));
     return jobs != NULL || closed || storage_retire_step(st) || storage_grow_ahead(st);

@@ -1,3 +1,4 @@
+#include "base/fence.h"
 #include "store/storage_private.h"
 #include "base/descriptors.h"
 
@@ -371,12 +372,27 @@ static struct dirty_list *present_list(struct storage *st)
     return l;
 }
 
+/* Where space is scarce, the acks need it more. */
+static void confirm_last_group(struct storage *st)
+{
+    if (!st->journal_broken && st->scarce_segment == 0 && fence_check(disk_fence(st->opt.disk)) == 0)
+        st->journal_broken = journal_confirm(st->journal) < 0; /* The next group reports a lasting error. */
+}
+
+void storage_confirm_journal(struct storage *st)
+{
+    unsigned due = QUIET_DUE;
+    if (atomic_load(&st->quiet) == due && atomic_compare_exchange_strong(&st->quiet, &due, QUIET_DONE))
+        confirm_last_group(st);
+}
+
 /* A new segment, and the list of what it will hold. */
 static int begin_segment(struct storage *st)
 {
     struct dirty_list *l = calloc(1, sizeof *l), *last = present_list(st);
     if (l == NULL)
         return -ENOMEM;
+    confirm_last_group(st);
     int rc = journal_roll(st->journal);
     if (rc < 0) {
         free(l);
@@ -407,6 +423,10 @@ void storage_note_erase(struct storage *st)
 
 void storage_tick(struct storage *st, int64_t now)
 {
+    unsigned quiet = atomic_load(&st->quiet);
+    if (quiet < QUIET_DUE && atomic_compare_exchange_strong(&st->quiet, &quiet, quiet + 1) &&
+        quiet + 1 == QUIET_DUE && st->opt.wake != NULL)
+        st->opt.wake(st->opt.wake_ctx);
     if (now < st->shed_after || !atomic_exchange(&st->erased, false))
         return;
     st->shed_after = now + SHED_APART;

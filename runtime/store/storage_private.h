@@ -115,7 +115,9 @@ struct storage {
     atomic_bool stopped_growing;  /* see storage_stop_growing */
     atomic_bool erased, shed_due; /* see storage_note_erase */
     int64_t shed_after;           /* belongs to storage_tick's thread */
-    uint64_t shed_through;        /* the segments up to this generation are unlinked as soon as possible */
+    /* The seconds since the last group of the journal, up to QUIET_DONE; see storage_confirm_journal. */
+    atomic_uint quiet;
+    uint64_t shed_through; /* the segments up to this generation are unlinked as soon as possible */
 
     _Atomic uint64_t scarce_segment; /* while space is scarce: the size at which a segment is full; else 0 */
     atomic_bool adjusts_reserve;     /* a thread is taking or releasing the reserve */
@@ -165,6 +167,9 @@ int storage_list_file(struct storage *st, struct storage_file *f);
 int storage_ready_segment(struct storage *st);
 /* Begins a new segment if the others are due to go because of an erase. */
 void storage_shed_erased(struct storage *st);
+/* Calls journal_confirm if the journal has had no group between two calls of storage_tick. */
+enum { QUIET_DUE = 2, QUIET_DONE };
+void storage_confirm_journal(struct storage *st);
 /* Takes the next step to retire the oldest segment that takes no more entries. Returns true if there was one.
  * With a bulk thread it leaves the fsyncs of the files to that. */
 bool storage_retire_step(struct storage *st);

@@ -3,6 +3,9 @@
 #include "store/loss.h"
 #include "store_rig.h"
 
+#include "store/files.h"
+#include "store/storage_job.h"
+
 static void flip(struct rig *r, const char *path, uint64_t at, uint8_t mask)
 {
     CU_ASSERT_EQUAL(sim_disk_flip(r->sim, path, at, mask), 0);
@@ -231,6 +234,36 @@ static void test_replay_over_a_compressed_block(void)
     stop(&r);
 }
 
+/* No later group of that segment shows that the damaged one was durable. */
+static void test_damage_at_the_end_of_an_older_segment(void)
+{
+    for (int damaged = 0; damaged < 2; damaged++) {
+        struct rig r;
+        struct byte_buf segment = {0};
+        start(&r, 1);
+        r.journal_bytes = 4096;
+        up(&r);
+        struct store *other = journaled_pair(&r);
+        while (!exists(&r, "/js/midge.journal.02"))
+            put_in_journal(&r, other, 69);
+        sim_disk_kill(r.sim);
+        store_close(other, NOW);
+        down(&r);
+        sim_disk_start(r.sim);
+        CU_ASSERT_EQUAL_FATAL(files_read(r.disk, "/js/midge.journal.01", UINT32_MAX, &segment), STORE_OK);
+        size_t last_path = segment.len; /* The path precedes a record of 100 bytes. */
+        while (last_path >= 2 && memcmp(segment.ptr + last_path - 2, "S\x64", 2) != 0)
+            last_path--;
+        CU_ASSERT_FATAL(last_path >= 2);
+        if (damaged)
+            flip(&r, "/js/midge.journal.01", last_path, 0x33);
+        buf_free(&segment);
+        up(&r);
+        CU_ASSERT_EQUAL(storage_lost_claims(r.host.port), damaged);
+        stop(&r);
+    }
+}
+
 /* Blocks are written anew, what voids the journal's older entries is damaged, and the stores open again. */
 static void lose_the_void(struct rig *r, struct store *other)
 {
@@ -420,6 +453,7 @@ static void test_an_erase_deletes_the_damaged_copy(void)
 }
 
 static const struct unit_test tests[] = {
+    UNIT_TEST(test_damage_at_the_end_of_an_older_segment),
     UNIT_TEST(test_damaged_last_is_not_used_again),
     UNIT_TEST(test_damage_is_not_handed_on),
     UNIT_TEST(test_single_bit_is_mended),

@@ -90,13 +90,32 @@ static void test_start_appends_to_last_block(void)
     }
 }
 
+static unsigned warnings;
+
+static void count_warning(void *ctx, int level, const char *line)
+{
+    (void)ctx;
+    warnings += level == 2 && strstr(line, "cannot be marked") != NULL;
+}
+
 static void test_no_room_for_markers(void)
 {
     struct rig r;
     start_unsynced(&r, 1);
     kill_process(&r);
-    sim_disk_fail(r.sim, (struct sim_disk_rule){.ops = SIM_OP(SIM_OPEN), .path = "*.sync", .error = -ENOSPC});
+    r.o.hooks.log = count_warning;
     up(&r);
+    put(&r, "lmnopqr");
+    CU_ASSERT_EQUAL(store_sync_now(r.s), STORE_OK);
+    CU_ASSERT_EQUAL(warnings, 0);
+    stop(&r);
+
+    start_unsynced(&r, 1);
+    kill_process(&r);
+    sim_disk_fail(r.sim, (struct sim_disk_rule){.ops = SIM_OP(SIM_OPEN), .path = "*.sync", .error = -ENOSPC});
+    r.o.hooks.log = count_warning;
+    up(&r);
+    CU_ASSERT_EQUAL(warnings, 1);
     die(&r, true);
     CHECK(&r, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11);
     stop(&r);

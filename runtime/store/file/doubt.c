@@ -19,6 +19,13 @@ enum store_rc doubt_mark(struct file_store *fs, uint32_t block)
     enum store_rc rc = files_rc(disk_open(fs->host.disk, path, DISK_WRITE | DISK_CREATE, &f));
     if (rc == STORE_OK)
         disk_close(f);
+    if (files_full(rc) && fs->sync != STORE_SYNC_ALWAYS && !fs->lacks_marker)
+        fs_log(fs, 2,
+               "Block %u cannot be marked on the full disk: if its fsync fails and the server is killed, a "
+               "power "
+               "cut can lose messages that are older than the sync interval",
+               block);
+    fs->lacks_marker |= files_full(rc);
     return files_full(rc) ? STORE_OK : rc;
 }
 

@@ -434,6 +434,7 @@ struct file_store {
     bool closed;
     bool hidden;           /* its folder has another name, and is being removed */
     bool index_stale;      /* something changed since index.db was written */
+    bool lacks_marker;     /* doubt_mark has warned */
     bool index_on_disk;    /* there may be an index.db */
     bool ttl_counts_known; /* the blocks' `ttls` say which blocks need no look (index.db version 2 and later)
                             */

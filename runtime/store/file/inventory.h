@@ -80,7 +80,7 @@ void inventory_check_loaded(struct file_store *, struct store_state *prior);
 enum store_rc inventory_join(struct file_store *, struct storage_job *, const struct block *named);
 /* Must follow every commit, also one that was not submitted after all. */
 void inventory_job_ended(struct file_store *, const struct storage_job *, int rc);
-/* Claims the bytes of the last block, which must be synced. No log could restore the tombstones of a repair.
+/* Claims the bytes of the last block, which must be durable. No log could restore the tombstones of a repair.
  */
 void inventory_claim_last(struct file_store *);
 /* A commit has synced the block's own file from that offset on. */

@@ -18,15 +18,20 @@ static enum store_rc has_lost_all(struct file_store *fs, bool *all)
     return rc;
 }
 
-static enum store_rc list_counts(struct file_store *fs, bool *counts)
+static int stat_witness(const struct file_store *fs)
 {
     char path[DISK_PATH_MAX];
     struct disk_stat st;
+    files_path(path, fs->msgs, INVENTORY_WITNESS);
+    return disk_stat(fs->host.disk, path, &st);
+}
+
+static enum store_rc list_counts(struct file_store *fs, bool *counts)
+{
     *counts = false;
     if (storage_lost_claims(fs->host.port)) /* The damaged journal may have had later changes of the file. */
         return STORE_OK;
-    files_path(path, fs->msgs, INVENTORY_WITNESS);
-    int rc = disk_stat(fs->host.disk, path, &st);
+    int rc = stat_witness(fs);
     *counts = rc == 0;
     if (rc == 0)
         fs->inventory.state = INVENTORY_CURRENT;
@@ -48,7 +53,8 @@ enum store_rc inventory_load(struct file_store *fs, struct listed_losses *losses
         v->size = file.len;
         v->first_frame = get_u32(file.ptr);
         rc = list_counts(fs, &v->complete);
-    } else if (rc == STORE_CORRUPT || rc == files_rc(-EIO)) {
+    } else if (rc == STORE_CORRUPT || rc == files_rc(-EIO) ||
+               (rc == STORE_NOT_FOUND && stat_witness(fs) == 0)) {
         fs_log(fs, 2, INVENTORY_FILE " cannot be read (%s), so this start cannot notice a missing block",
                store_rc_text(rc));
         rc = STORE_OK;

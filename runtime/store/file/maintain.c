@@ -240,6 +240,9 @@ static enum store_rc index_by_timer(struct file_store *fs, int64_t now)
         return STORE_OK;
     if (fs_index_is_large(fs)) {
         fs_log(fs, 0, "store state too big for optional write");
+        /* Otherwise nothing would show a start after a crash that the last block has lost its end. */
+        if (fs->sync == STORE_SYNC_ALWAYS || (!last_block(fs)->needs_sync && !last_block(fs)->new_name))
+            inventory_claim_last(fs);
         return STORE_OK;
     }
     enum store_rc rc = upkeep_plan_index(fs);
