@@ -333,6 +333,9 @@ static int file_compact(struct raft_log *base, uint64_t index)
     l->gone += n;
     l->place_count -= n;
     base->first = index + 1;
+    /* The next snapshot then removes these entries, which may hold a message that has been erased. */
+    if (place_of(l, index + 1)->block == last_block(l)->number && !last_block(l)->key.encrypted)
+        last_block(l)->full = true;
     while (l->block_count > 1 && l->blocks[0].last <= index) {
         int rc = log_remove_block(l, 0);
         if (rc != 0)

@@ -285,10 +285,19 @@ static void follow_standing(struct tier *t, enum tier_record_kind kind)
         t->leading.parent = (struct tier_object){0};
 }
 
+/* Looks at the garbage from that position on. */
+static bool has_discarded_erased(const struct manifest *m, size_t from)
+{
+    while (from < m->garbage_count && (!m->garbage[from].urgent || m->garbage[from].object.is_checkpoint))
+        from++;
+    return from < m->garbage_count;
+}
+
 static enum store_rc apply_numbered(struct tier *t, struct tier_record record, slice bytes)
 {
     enum tier_record_kind kind = record.kind;
     uint64_t before = t->manifest.version;
+    size_t garbage = t->manifest.garbage_count;
     enum store_rc rc = kind == TIER_REPLACE || kind == TIER_RECALL ? finish_evictions(t) : STORE_OK;
     struct byte_reader fields = record.fields;
     if (kind == TIER_ADOPT && !t->options.take_facts(t->options.hooks.ctx, tier_record_facts(&fields)))
@@ -300,6 +309,8 @@ static enum store_rc apply_numbered(struct tier *t, struct tier_record record, s
     if (t->manifest.version == before) /* Otherwise the record counts, even if it could not be saved yet. */
         return rc;
     t->changes += kind != TIER_BEGIN && kind != TIER_CHECKPOINT && kind != TIER_FORGET;
+    if (has_discarded_erased(&t->manifest, garbage)) /* Older frames of tier.db have the message's subject. */
+        tier_save_record(t, SLICE_EMPTY, SAVE_SOON);
     follow_standing(t, kind);
     upload_check_recorded(t);
     tier_fold(t);

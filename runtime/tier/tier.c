@@ -286,6 +286,14 @@ static struct tier *tier_new(const struct tier_options *o)
     return t;
 }
 
+static bool has_plain_segment(const struct manifest *m)
+{
+    size_t i = 0;
+    while (i < m->count && (m->segments[i]->layout.flags & SEGMENT_SEALED) != 0)
+        i++;
+    return i < m->count;
+}
+
 enum store_rc tier_open(const struct tier_options *o, struct tier **out)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
@@ -311,6 +319,11 @@ enum store_rc tier_open(const struct tier_options *o, struct tier **out)
         tier_save_record(t, SLICE_EMPTY, SAVE_SOON);
     if (rc == STORE_OK && tier_standing_problem(t) != NULL)
         tier_log(t, 2, "%s", tier_standing_problem(t));
+    if (rc == STORE_OK && t->service->keys.key.len > 0 && has_plain_segment(&t->manifest))
+        tier_log(
+            t, 2,
+            "has objects in its tier from before encryption was turned on. They are rewritten after its next "
+            "upload; then run `midge tier reclaim` to delete the plain checkpoints");
     if (rc == STORE_OK)
         rc = reaper_pardon(t->service, &t->manifest);
     if (rc == STORE_OK)

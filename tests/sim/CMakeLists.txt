@@ -351,11 +351,13 @@ target_link_options(test_resize_sim PRIVATE -Wl,--wrap=converge_next -Wl,--wrap=
 target_compile_definitions(test_resize_sim PRIVATE RESIZE_SIM_SEEDS=${share})
 
 # An operator changes names, accounts, cluster blocks and volumes between starts.
-midge_warnings_for(test_operator_sim.c test_store_owner.c test_cluster_meeting.c test_rollback.c test_volumes.c)
+midge_warnings_for(test_operator_sim.c test_store_owner.c test_cluster_meeting.c test_rollback.c test_volumes.c
+                   test_disk_warnings.c)
 midge_test(test_cluster_meeting test_cluster_meeting.c)
 midge_test(test_rollback test_rollback.c)
 target_compile_definitions(test_rollback PRIVATE SNAPSHOT_SIM_SEEDS=${share})
 midge_test(test_volumes test_volumes.c)
+midge_test(test_disk_warnings test_disk_warnings.c)
 midge_test(test_store_owner test_store_owner.c)
 midge_test(test_operator_sim test_operator_sim.c)
 target_compile_definitions(test_operator_sim PRIVATE OPERATOR_SIM_SEEDS=${share})

@@ -6,6 +6,7 @@
  *   shard.c       worker loops and clocks      checks.c   assertions
  *   held_queue.c  requests that wait           waiter.c   clients that wait
  *   post.c        calls between loops          set_aside_watch.c  what is set aside
+ *   plain_data.c  warnings of readable data
  *
  * Each subdirectory has one header with the map of its files: hosted.h, replica.h, clustered.h, recovery.h
  * and backup.h. They all include this one.
@@ -79,7 +80,8 @@ struct js_node {
 
     _Atomic uint64_t mqtt_dropped; /* by the queues of sessions, since the start */
 
-    atomic_bool lame_duck; /* js_node_lame_duck was called */
+    atomic_uint plain_warnings; /* that plain_data.c has logged */
+    atomic_bool lame_duck;      /* js_node_lame_duck was called */
     atomic_uint handovers; /* groups whose lead it is handing over, plus one until all of them have begun */
 
     _Atomic int64_t memory, storage;         /* bytes in use */

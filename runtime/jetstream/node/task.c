@@ -1,3 +1,4 @@
+#include "jetstream/node/plain_data.h"
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/waiter.h"
 
@@ -188,6 +189,8 @@ static void get_if_current(void *ctx, bool current)
 
 static void delete_message(struct js_waiter *w)
 {
+    if (w->task->remove.erase)
+        js_plain_note_erase(w->stream);
     if (!stream_prepare_remove(w->stream->engine, w->task->remove.seq, try_again, w))
         return;
     if (w->stream->replica != NULL) {
@@ -351,6 +354,7 @@ static void carry_out(struct js_waiter *w)
         purge_stream(w);
         return;
     case JS_STREAM_SNAPSHOT:
+        js_plain_note_backup(w->stream);
         snapshot_stream(w);
         return;
     case JS_STEP_DOWN:

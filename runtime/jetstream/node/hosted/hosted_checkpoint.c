@@ -1,4 +1,5 @@
 #include "jetstream/node/hosted/hosted.h"
+#include "jetstream/node/plain_data.h"
 #include "jetstream/stream/history.h"
 #include "jetstream/stream/msg_ids.h"
 #include "store/source_table.h"
@@ -76,6 +77,7 @@ enum store_rc hosted_checkpoint_load(struct hosted_stream *h, struct store *stor
         (void)store_close(store, js_shard_wall(h->shard));
     h->checkpoint_due = js_shard_now(h->shard) + SAVE_INTERVAL;
     h->checkpoint_of = 0;
+    js_plain_note_files(h);
     return rc;
 }
 
@@ -87,6 +89,7 @@ static bool save(struct hosted_stream *h, enum checkpoint_file file)
     if (!files_path(path, h->dir, file_names[file]) ||
         !stream_checkpoint_write(h->engine, file, js_shard_now(h->shard), &bytes))
         return false;
+    js_plain_note_files(h); /* An update may have added them. */
     if (bytes.failed)
         warn(h, "write", path, STORE_NO_MEMORY);
     else if (bytes.len > 0 && file == CHECKPOINT_IDS)

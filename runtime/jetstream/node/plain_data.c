@@ -1,0 +1,52 @@
+#include "jetstream/node/plain_data.h"
+
+#include "jetstream/node/hosted/hosted.h"
+#include "jetstream/stream/tiering.h"
+
+/* The bits of js_node.plain_warnings. */
+enum warning { OF_ERASE = 1, OF_TIER = 2, OF_BACKUP = 4, OF_FILES = 8 };
+
+static void warn_once(const struct hosted_stream *h, enum warning kind, const char *text)
+{
+    struct js_node *n = h->shard->node;
+    if (stream_config(h->engine)->storage == STORE_FILE &&
+        (atomic_fetch_or(&n->plain_warnings, kind) & kind) == 0)
+        log_wrn(n->options.log, "JetStream stream '%.*s > %s' %s. This is not logged again for any stream",
+                LOG_SLICE(h->account->name), h->name, text);
+}
+
+static bool has_key(const struct hosted_stream *h)
+{
+    return h->shard->node->options.keys.key.len > 0;
+}
+
+void js_plain_note_erase(const struct hosted_stream *h)
+{
+    if (has_key(h))
+        return;
+    warn_once(
+        h, OF_ERASE,
+        "is not encrypted, so an erased message can stay readable on the disk for some minutes, and its "
+        "ID and subject for longer");
+    if (stream_tier(h->engine) != NULL)
+        warn_once(
+            h, OF_TIER,
+            "is not encrypted, so an erased message stays readable in its tier until the stream is "
+            "checkpointed, and in any abandoned history. Its subject stays until `midge tier reclaim`, or "
+            "for the grace period");
+}
+
+void js_plain_note_backup(const struct hosted_stream *h)
+{
+    if (has_key(h))
+        warn_once(h, OF_BACKUP, "is encrypted, but its backup is not");
+}
+
+void js_plain_note_files(const struct hosted_stream *h)
+{
+    const struct stream_config *c = stream_config(h->engine);
+    if (has_key(h) && (c->allow_msg_ttl || c->allow_msg_schedules || c->sources.count > 0))
+        warn_once(h, OF_FILES,
+                  "is encrypted, but the times of its TTLs, its schedules and the names and filters of its "
+                  "sources are stored without encryption, as in the Go server");
+}

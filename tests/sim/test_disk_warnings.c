@@ -1,0 +1,272 @@
+/* What a server reports of its files: damage at a start, and data that stays readable. */
+#include "sim/cluster_rig.h"
+#include "sim/json_edit.h"
+#include "sim/sim_disk.h"
+#include "store/files.h"
+#include "unit.h"
+
+#include <stdio.h>
+
+static struct cluster_rig rig;
+static struct cluster_rig *const r = &rig;
+static FILE *log_file;
+static char *lines;
+static size_t lines_size;
+
+static void open_rig(unsigned servers, const char *jetstream)
+{
+    rig_open(r, 1, servers, jetstream);
+    log_file = open_memstream(&lines, &lines_size);
+    CU_ASSERT_PTR_NOT_NULL_FATAL(log_file);
+    sim_server_log(r->servers[0], log_file);
+}
+
+static void close_rig(void)
+{
+    rig_close(r);
+    fclose(log_file);
+    free(lines);
+}
+
+static unsigned logged(const char *text)
+{
+    unsigned count = 0;
+    fflush(log_file);
+    for (const char *at = lines; (at = strstr(at, text)) != NULL; at++)
+        count++;
+    return count;
+}
+
+static struct disk *disk_of(unsigned server)
+{
+    return sim_disk_base(sim_server_disk(r->servers[server]));
+}
+
+static bool create(const char *config)
+{
+    return rig_await(r, 0, "$JS.API.STREAM.CREATE.S",
+                     text_of("{\"name\":\"S\",\"subjects\":[\"s.>\"]%s}", config), "\"state\"");
+}
+
+/* ---- damage ---- */
+
+#define JOURNAL        "/data/jetstream/midge.journal.01"
+#define JOURNAL_DAMAGE "found damage in the journal"
+
+static void crash(void)
+{
+    rig_kill(r, 0);
+    sim_disk_start(sim_server_disk(r->servers[0]));
+}
+
+/* Overwrites two bytes of the text in the file, or its whole page. */
+static void damage(const char *path, const char *text, bool page)
+{
+    struct byte_buf file = {0};
+    CU_ASSERT_EQUAL_FATAL(files_read(disk_of(0), path, UINT32_MAX, &file), STORE_OK);
+    const uint8_t *found = memmem(file.ptr, file.len, text, strlen(text));
+    CU_ASSERT_PTR_NOT_NULL_FATAL(found);
+    size_t at = (size_t)(found - file.ptr), from = page ? at / DISK_PAGE * DISK_PAGE : at;
+    memset(file.ptr + from, 0, page ? (file.len - from < DISK_PAGE ? file.len - from : DISK_PAGE) : 2);
+    CU_ASSERT_EQUAL(files_write_plain(disk_of(0), path, buf_view(&file)), STORE_OK);
+    buf_free(&file);
+}
+
+static void damage_to_the_last_group_of_the_journal_is_reported(void)
+{
+    enum { INTACT, BYTES, PAGE };
+    for (unsigned kind = INTACT; kind <= PAGE; kind++) {
+        open_rig(1, "");
+        CU_ASSERT(create(""));
+        rig_run(r, 5 * RIG_SECOND);
+        CU_ASSERT(rig_expect(r, 0, "$JS.API.STREAM.UPDATE.S",
+                             "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"description\":\"last-group\"}",
+                             "\"state\""));
+        rig_run(r, 3 * RIG_SECOND);
+        uint64_t writes = sim_disk_counts(sim_server_disk(r->servers[0]))->calls[SIM_WRITE];
+        rig_run(r, 20 * RIG_SECOND);
+        CU_ASSERT_EQUAL(sim_disk_counts(sim_server_disk(r->servers[0]))->calls[SIM_WRITE], writes);
+        crash();
+        if (kind != INTACT)
+            damage(JOURNAL, "last-group", kind == PAGE);
+        rig_start(r, 0);
+        CU_ASSERT_EQUAL(logged(JOURNAL_DAMAGE), kind != INTACT);
+        close_rig();
+    }
+}
+
+static void a_lost_list_of_blocks_is_reported(void)
+{
+    for (unsigned deleted = 0; deleted < 2; deleted++) {
+        open_rig(1, "");
+        CU_ASSERT(create("") && rig_await(r, 0, "s.1", "", "\"seq\":3}"));
+        rig_run(r, 3 * RIG_SECOND);
+        rig_stop(r, 0);
+        rig_start(r, 0);
+        CU_ASSERT_EQUAL(logged("cannot notice a missing block"), 0);
+        crash();
+        CU_ASSERT_EQUAL(
+            deleted ? disk_unlink(disk_of(0), RIG_STREAM_DIR "/blocks.db")
+                    : sim_disk_flip(sim_server_disk(r->servers[0]), RIG_STREAM_DIR "/blocks.db", 8, 3),
+            0);
+        rig_start(r, 0);
+        CU_ASSERT(rig_await(r, 0, "s.1", "", "\"seq\":4}") && logged("cannot notice a missing block") == 1);
+        close_rig();
+    }
+}
+
+/* A running store with more than 32,768 subjects writes no index.db. */
+static void a_cut_end_of_the_last_block_is_reported_after_some_minutes(void)
+{
+    for (unsigned subjects = 1; subjects < 40000; subjects += 33000) {
+        struct byte_buf file = {0};
+        open_rig(1, "");
+        CU_ASSERT(create(""));
+        struct sim_client *c = rig_client(r, 0, false);
+        for (unsigned i = 0; i < subjects; i++)
+            sim_client_send(c, "PUB s.%u 0\r\n\r\n", i);
+        CU_ASSERT(rig_await(r, 0, "$JS.API.STREAM.INFO.S", "", text_of("\"messages\":%u,", subjects)));
+        rig_stop(r, 0);
+        rig_start(r, 0);
+        CU_ASSERT(rig_await(r, 0, "s.0", "", "\"seq\"") && rig_await(r, 0, "s.0", "cut", "\"seq\""));
+        rig_run(r, 160 * RIG_SECOND);
+        crash();
+        CU_ASSERT_EQUAL(files_read(disk_of(0), RIG_STREAM_DIR "/msgs/1.blk", UINT32_MAX, &file), STORE_OK);
+        CU_ASSERT_EQUAL(files_write_plain(disk_of(0), RIG_STREAM_DIR "/msgs/1.blk",
+                                          slice_first(buf_view(&file), file.len - 36)),
+                        STORE_OK);
+        buf_free(&file);
+        rig_start(r, 0);
+        CU_ASSERT(rig_await(r, 0, "$JS.API.STREAM.INFO.S", "", "\"lost\""));
+        close_rig();
+    }
+}
+
+/* ---- data that stays readable ---- */
+
+#define KEY    "key: secret"
+#define TIER   "tier { url: \"file:///tier\" }"
+#define TIERED ",\"metadata\":{\"midge.tier.local_bytes\":\"0\",\"midge.tier.upload_interval\":\"200ms\"}"
+
+/* NOLINTNEXTLINE(misc-no-recursion) */
+static bool tree_has(unsigned server, const char *dir, const char *text)
+{
+    char path[DISK_PATH_MAX];
+    struct files_list l;
+    bool found = false;
+    CU_ASSERT_EQUAL_FATAL(files_list_dir(disk_of(server), dir, &l), STORE_OK);
+    for (size_t i = 0; !found && i < l.count && files_path(path, dir, l.names[i]); i++) {
+        struct byte_buf file = {0};
+        found = l.is_dir[i] ? tree_has(server, path, text)
+                            : files_read(disk_of(server), path, UINT32_MAX, &file) == STORE_OK &&
+                                  file.len > 0 && memmem(file.ptr, file.len, text, strlen(text)) != NULL;
+        buf_free(&file);
+    }
+    files_free_list(&l);
+    return found;
+}
+
+static bool remove_message(unsigned seq, bool erase)
+{
+    return rig_expect(r, 0, "$JS.API.STREAM.MSG.DELETE.S",
+                      text_of("{\"seq\":%u,\"no_erase\":%s}", seq, erase ? "false" : "true"),
+                      "\"success\":true");
+}
+
+static void await_checkpoint(void)
+{
+    rig_run(r, 20 * RIG_SECOND);
+    CU_ASSERT(rig_await(r, 0, "$JS.API.STREAM.INFO.S", "", "\"checkpointed\":true"));
+}
+
+/* Some message is always in flight, so no snapshot covers the whole log. */
+static void an_erased_message_leaves_the_raft_log(void)
+{
+    open_rig(3, "");
+    CU_ASSERT(create(",\"num_replicas\":3") && rig_await(r, 0, "s.1", "to-be-erased", "\"seq\":1}") &&
+              remove_message(1, true));
+    CU_ASSERT(tree_has(0, "/data", "to-be-erased"));
+    struct sim_client *c = rig_client(r, 0, false);
+    for (unsigned i = 0; i < 3; i++) {
+        for (unsigned step = 1; step < 3; step++)
+            sim_delay(sim_server_host(r->servers[i]), sim_server_host(r->servers[(i + step) % 3]),
+                      300 * RIG_MS);
+    }
+    for (unsigned i = 0; i < 370 * 4; i++) {
+        sim_client_send(c, "PONG\r\nPUB s.1 0\r\n\r\n");
+        rig_run(r, 250 * RIG_MS);
+    }
+    for (unsigned i = 0; i < 3; i++)
+        CU_ASSERT(!tree_has(i, "/data", "to-be-erased"));
+    close_rig();
+}
+
+static void an_erased_subject_leaves_the_manifest(void)
+{
+    open_rig(1, TIER);
+    CU_ASSERT(create(TIERED) && rig_await(r, 0, "s.to-be-erased", "", "\"seq\":1}") &&
+              rig_await(r, 0, "s.kept", "", "\"seq\":2}"));
+    await_checkpoint();
+    CU_ASSERT(tree_has(0, RIG_STREAM_DIR, "to-be-erased") && remove_message(1, true));
+    await_checkpoint();
+    CU_ASSERT(!tree_has(0, RIG_STREAM_DIR, "to-be-erased"));
+    close_rig();
+}
+
+static void the_first_erase_without_a_key_warns(void)
+{
+    for (unsigned i = 0; i < 4; i++) {
+        bool tiered = i % 2, encrypted = i / 2;
+        open_rig(1, encrypted ? TIER ", " KEY : TIER);
+        CU_ASSERT(create(tiered ? TIERED : "") && rig_await(r, 0, "s.1", "", "\"seq\":3}") &&
+                  remove_message(1, false) && logged("erased message") == 0);
+        CU_ASSERT(remove_message(2, true) && remove_message(3, true));
+        CU_ASSERT_EQUAL(logged("readable on the disk"), !encrypted);
+        CU_ASSERT_EQUAL(logged("readable in its tier"), !encrypted && tiered);
+        close_rig();
+    }
+}
+
+static void a_key_warns_of_what_it_does_not_cover(void)
+{
+    static const char *const configs[] = {"", ",\"allow_msg_ttl\":true", ",\"allow_msg_schedules\":true",
+                                          ",\"sources\":[{\"name\":\"O\"}]"};
+    for (unsigned i = 0; i < 8; i++) {
+        bool encrypted = i / 4;
+        open_rig(1, encrypted ? KEY : "");
+        CU_ASSERT(create(configs[i % 4]) && logged("its backup is not") == 0);
+        CU_ASSERT(
+            rig_expect(r, 0, "$JS.API.STREAM.SNAPSHOT.S", "{\"deliver_subject\":\"chunks\"}", "\"state\""));
+        CU_ASSERT_EQUAL(logged("its backup is not"), encrypted);
+        rig_stop(r, 0);
+        CU_ASSERT_EQUAL(logged("stored without encryption"), encrypted && i % 4 > 0);
+        close_rig();
+    }
+}
+
+static void a_new_key_warns_of_plain_objects(void)
+{
+    open_rig(1, TIER);
+    CU_ASSERT(create(TIERED) && rig_await(r, 0, "s.1", "", "\"seq\":1}"));
+    for (unsigned starts = 0; starts < 3; starts++) {
+        await_checkpoint();
+        rig_stop(r, 0);
+        r->jetstream = starts == 0 ? TIER : TIER ", " KEY;
+        rig_start(r, 0);
+        CU_ASSERT(rig_await(r, 0, "s.1", "", "\"seq\""));
+        CU_ASSERT_EQUAL(logged("before encryption was turned on"), starts > 0);
+    }
+    close_rig();
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(damage_to_the_last_group_of_the_journal_is_reported),
+    UNIT_TEST(a_lost_list_of_blocks_is_reported),
+    UNIT_TEST(a_cut_end_of_the_last_block_is_reported_after_some_minutes),
+    UNIT_TEST(an_erased_message_leaves_the_raft_log),
+    UNIT_TEST(an_erased_subject_leaves_the_manifest),
+    UNIT_TEST(the_first_erase_without_a_key_warns),
+    UNIT_TEST(a_key_warns_of_what_it_does_not_cover),
+    UNIT_TEST(a_new_key_warns_of_plain_objects),
+};
+UNIT_MAIN("warnings about the disk", tests)
