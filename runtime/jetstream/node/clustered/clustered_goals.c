@@ -67,12 +67,10 @@ static struct raft_assignment describe_assignment(const struct js_clustered *c, 
 {
     struct raft_assignment a = {.incomplete = js_stored_was_for_other_volume(c),
                                 .may_begin_again = js_holder_is_confirmed(c)};
-    size_t n = 0, targets = g->has_desired ? g->desired.peers.count : 0;
-    for (size_t i = 0; i < g->peers.count + targets && n < RAFT_ASSIGNED_MAX; i++) {
-        bool is_peer = i < g->peers.count;
-        slice id = is_peer ? g->peers.items[i] : g->desired.peers.items[i - g->peers.count];
-        if (id.len == sizeof(raft_id) && (is_peer || !asset_group_has(g, id)))
-            a.servers[n++] = raft_id_of((const char *)id.ptr);
+    /* A server that is only a target does not run the group yet, so it has no entries and cannot vote. */
+    for (size_t i = 0, n = 0; i < g->peers.count && n < RAFT_ASSIGNED_MAX; i++) {
+        if (g->peers.items[i].len == sizeof(raft_id))
+            a.servers[n++] = raft_id_of((const char *)g->peers.items[i].ptr);
     }
     return a;
 }
