@@ -90,6 +90,8 @@ static bool await_settled(struct run *r, bool *asks)
     }
     for (unsigned i = 0; r->site.log != NULL && i < SERVERS; i++)
         fprintf(r->site.log, "s%u: %s\n", i + 1, rig_monitor(&r->rig, i, "HEALTHZ"));
+    if (r->site.log != NULL)
+        fprintf(r->site.log, "%s\n", rig_request(&r->rig, 0, false, "$JS.API.STREAM.INFO.S", "", RIG_SECOND));
     return false;
 }
 

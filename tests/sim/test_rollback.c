@@ -336,6 +336,7 @@ static void snapshots_around_a_move_lose_nothing(void)
     CU_ASSERT_EQUAL(sim_seeds_run(SNAPSHOT_SIM_SEEDS, snapshot_sim), 0);
     CU_ASSERT_PTR_NULL(
         snapshot_sim(1596, NULL)); /* An empty member opens before it learns of the move's end. */
+    CU_ASSERT_PTR_NULL(snapshot_sim(2004, NULL)); /* No snapshot has the only copy, and the info says so. */
 }
 
 static const struct unit_test tests[] = {

@@ -684,6 +684,8 @@ bool js_holder_is_outdated(const struct js_clustered *, const struct stream_assi
 bool js_holder_has_left_group(const struct js_clustered *, const struct stream_assignment *);
 /* Returns whether an empty replica must not lead. `is_new`: this server has never been in the group. */
 bool js_holder_awaits_copy(const struct js_clustered *, const struct stream_assignment *, bool is_new);
+/* Returns whether the server of the stream's only copy has recently announced that it lacks that copy. */
+bool js_holder_is_reported_away(const struct js_clustered *, const struct asset_stream *);
 /* Returns false with the failure if the task would change a stream that is away, or its consumers. */
 bool js_holder_allows(const struct js_clustered *, const struct js_task *, struct js_failure *);
 /* Handles a message on $SYS.JSC.`what`. Returns false if it is none of this module's. */

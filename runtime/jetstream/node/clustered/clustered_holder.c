@@ -236,6 +236,11 @@ bool js_holder_receive(struct js_clustered *c, slice what, slice body)
     return true;
 }
 
+bool js_holder_is_reported_away(const struct js_clustered *c, const struct asset_stream *s)
+{
+    return announcements_have_stream(&c->away, s->account, s->now->group.name, c->node->api_loop->now);
+}
+
 bool js_holder_allows(const struct js_clustered *c, const struct js_task *t, struct js_failure *why)
 {
     if (t->kind != JS_STREAM_UPDATE && t->kind != JS_MOVE && t->kind != JS_CONSUMER_CREATE &&
@@ -243,8 +248,7 @@ bool js_holder_allows(const struct js_clustered *c, const struct js_task *t, str
         return true;
     const struct asset_stream *s = meta_engine_stream(
         js_clustered_table(c), t->account, t->kind == JS_STREAM_UPDATE ? t->stream_config.name : t->stream);
-    return s == NULL ||
-           !announcements_have_stream(&c->away, s->account, s->now->group.name, c->node->api_loop->now) ||
+    return s == NULL || !js_holder_is_reported_away(c, s) ||
            js_fail_text(why, JS_ERR_STREAM_OFFLINE_REASON, "%s",
                         "its data is on another volume. The stream's info has the ways forward");
 }
