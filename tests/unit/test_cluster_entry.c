@@ -189,6 +189,29 @@ static bool state_is(const char *bytes, size_t len, uint64_t last, uint64_t fail
     return rc == ENTRY_OK && !r.bad && h.last == last && h.failed == failed && all == deleted;
 }
 
+static void long_headers_are_not_cut(void)
+{
+    static uint8_t block[70000];
+    for (size_t i = 0; i < sizeof block; i++)
+        block[i] = (uint8_t)(i % 251);
+    for (int decided = 0; decided < 2; decided++) {
+        struct byte_buf b = {0};
+        struct entry_scratch room = {0};
+        struct entry e;
+        const struct entry_message m = {.subject = SLICE_LIT("a"),
+                                        .stored_subject = SLICE_LIT("b"),
+                                        .hdr = slice_make(block, sizeof block),
+                                        .data = SLICE_LIT("data"),
+                                        .decided = decided};
+        entry_put_message(&b, &m, NULL, false);
+        CU_ASSERT_EQUAL_FATAL(entry_read(buf_view(&b), &room, &e), ENTRY_OK);
+        CU_ASSERT(slice_eq(e.message.hdr, m.hdr) && slice_eq(e.message.data, m.data));
+        CU_ASSERT_EQUAL(e.message.decided, m.decided);
+        entry_scratch_free(&room);
+        buf_free(&b);
+    }
+}
+
 /* covers: JC-22 JC-165 (states) ST-216 */
 static void states_of_all_versions_are_read(void)
 {
@@ -205,9 +228,8 @@ static void states_of_all_versions_are_read(void)
 }
 
 static const struct unit_test tests[] = {
-    UNIT_TEST(what_a_cluster_has_said_comes_back),
-    UNIT_TEST(entries_that_are_cut_off_are_refused),
-    UNIT_TEST(texts_are_escaped_as_go_does),
+    UNIT_TEST(what_a_cluster_has_said_comes_back), UNIT_TEST(entries_that_are_cut_off_are_refused),
+    UNIT_TEST(long_headers_are_not_cut),           UNIT_TEST(texts_are_escaped_as_go_does),
     UNIT_TEST(states_of_all_versions_are_read),
 };
 

@@ -199,6 +199,23 @@ static void test_bad_records(void)
                            "invalid checksum");
 }
 
+/* No checksum covers the header length, so only the empty line of the headers can show that it is wrong. */
+static void test_header_lengths(void)
+{
+    struct hash_key key = hash_key_block(SLICE_LIT("S"), 1);
+    uint8_t b[128];
+    struct record r;
+    size_t len = record_encode_message(b, &key, 7, 9, SLICE_LIT("a.b"), SLICE_LIT("NATS/1.0\r\n\r\n"),
+                                       SLICE_LIT("body"));
+    for (uint32_t hdr = 0; hdr <= 16; hdr++) {
+        put_u32(b + 25, hdr);
+        CU_ASSERT_EQUAL(record_decode(b, len, &key, &r) == RECORD_GOOD, hdr == 12);
+    }
+    len = record_encode_message(b, &key, 7, 9, SLICE_LIT("a.b"), SLICE_LIT("NATS/1.0\r\nA: b\r\n"),
+                                SLICE_LIT("body"));
+    CU_ASSERT_EQUAL(record_decode(b, len, &key, &r), RECORD_GOOD);
+}
+
 /* index.db read and written again gives the same bytes. */
 static void round_trip_index(const char *path, const char *stream)
 {
@@ -573,19 +590,13 @@ static void test_plain_envelope(void)
 }
 
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_plain_envelope),
-    UNIT_TEST(test_envelope_pieces),
-    UNIT_TEST(test_highway_hash),
-    UNIT_TEST(test_keys_and_names),
-    UNIT_TEST(test_varints),
-    UNIT_TEST(test_golden_blocks),
-    UNIT_TEST(test_bad_records),
-    UNIT_TEST(test_golden_indexes),
-    UNIT_TEST(test_old_indexes),
-    UNIT_TEST(test_side_files),
-    UNIT_TEST(test_golden_consumers),
-    UNIT_TEST(test_key_files),
-    UNIT_TEST(test_block_cipher_positions),
+    UNIT_TEST(test_plain_envelope), UNIT_TEST(test_envelope_pieces),
+    UNIT_TEST(test_highway_hash),   UNIT_TEST(test_keys_and_names),
+    UNIT_TEST(test_varints),        UNIT_TEST(test_golden_blocks),
+    UNIT_TEST(test_bad_records),    UNIT_TEST(test_header_lengths),
+    UNIT_TEST(test_golden_indexes), UNIT_TEST(test_old_indexes),
+    UNIT_TEST(test_side_files),     UNIT_TEST(test_golden_consumers),
+    UNIT_TEST(test_key_files),      UNIT_TEST(test_block_cipher_positions),
 };
 
 UNIT_MAIN("store format", tests)

@@ -15,6 +15,8 @@
 #define DECISION_NO_INTEREST 1u
 #define DECISION_SUBJECT     2u
 #define DECISION_ORIGIN      4u
+/* Headers that exceed their 16-bit length are repeated whole at the end of the entry, after this byte. */
+#define LONG_HEADERS_MAGIC 0xd2
 
 void entry_scratch_free(struct entry_scratch *room)
 {
@@ -122,6 +124,27 @@ static void forget_null(struct entry_requester *a)
 
 /* ---- messages ---- */
 
+/* Takes the next byte if it has this value. */
+static bool take_magic(struct byte_reader *r, uint8_t magic)
+{
+    struct byte_reader next = *r;
+    if (take_u8(&next) != magic)
+        return false;
+    *r = next;
+    return true;
+}
+
+static void take_decision(struct byte_reader *r, struct entry_message *m)
+{
+    uint64_t bits = take_uv(r);
+    m->no_interest = (bits & DECISION_NO_INTEREST) != 0;
+    m->stored_subject = (bits & DECISION_SUBJECT) != 0 ? take_bytes(r, take_uv(r)) : m->subject;
+    if ((bits & DECISION_ORIGIN) != 0) {
+        m->origin_ts = wrap_add(m->ts, take_sv(r));
+        m->origin_latest = wrap_add(m->origin_ts, take_sv(r));
+    }
+}
+
 static enum entry_rc read_message(slice body, struct entry_message *m)
 {
     struct byte_reader r = byte_reader_of(body);
@@ -134,18 +157,14 @@ static enum entry_rc read_message(slice body, struct entry_message *m)
     if (r.bad)
         return ENTRY_BAD;
     m->sourced = (take_uv(&r) & FLAG_SOURCED) != 0; /* the first servers had no flags */
-    m->decided = take_u8(&r) == DECISION_MAGIC;
     m->origin_ts = m->origin_latest = 0;
-    if (!m->decided)
-        return ENTRY_OK;
-    uint64_t bits = take_uv(&r);
-    m->no_interest = (bits & DECISION_NO_INTEREST) != 0;
-    m->stored_subject = (bits & DECISION_SUBJECT) != 0 ? take_bytes(&r, take_uv(&r)) : m->subject;
-    if ((bits & DECISION_ORIGIN) != 0) {
-        m->origin_ts = wrap_add(m->ts, take_sv(&r));
-        m->origin_latest = wrap_add(m->origin_ts, take_sv(&r));
-    }
-    return r.bad ? ENTRY_BAD : ENTRY_OK;
+    m->decided = take_magic(&r, DECISION_MAGIC);
+    if (m->decided)
+        take_decision(&r, m);
+    bool has_long_headers = take_magic(&r, LONG_HEADERS_MAGIC);
+    if (has_long_headers)
+        m->hdr = take_bytes(&r, take_uv(&r));
+    return (m->decided || has_long_headers) && r.bad ? ENTRY_BAD : ENTRY_OK;
 }
 
 static enum entry_rc decompress_entry(slice packed, struct entry_scratch *room, slice *body)
@@ -241,6 +260,11 @@ void entry_put_message(struct byte_buf *b, const struct entry_message *m, const 
     buf_uv(b, m->sourced ? FLAG_SOURCED : 0);
     if (m->decided)
         put_decision(b, m);
+    if (m->hdr.len > UINT16_MAX) {
+        buf_u8(b, LONG_HEADERS_MAGIC);
+        buf_uv(b, m->hdr.len);
+        buf_slice(b, m->hdr);
+    }
     if (!b->failed && m->subject.len + m->reply.len + m->hdr.len + m->data.len > ENTRY_COMPRESS_ABOVE)
         compress_entry(b, body);
 }

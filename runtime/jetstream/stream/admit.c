@@ -153,9 +153,10 @@ static const struct rule {
     {admit_id, DIRECT | HEADERS},
     {rule_expected_last_id, DIRECT | APPLIED | HEADERS}, /* staged: admit_last_id */
     {admit_rollup, BOTH | APPLIED | HEADERS},
-    {admit_sequence, STAGED},          /* direct: the store checks it */
-    {admit_limits, STAGED},            /* direct: the store checks them */
-    {admit_last_id, STAGED | HEADERS}, /* direct: rule_expected_last_id */
+    {rule_header_size, STAGED | HEADERS}, /* again, for a counter's or schedule's; direct: rule_size */
+    {admit_sequence, STAGED},             /* direct: the store checks it */
+    {admit_limits, STAGED},               /* direct: the store checks them */
+    {admit_last_id, STAGED | HEADERS},    /* direct: rule_expected_last_id */
     {rule_counter, DIRECT},
     {rule_size, DIRECT},        /* again, for a counter's new body */
     {rule_server_room, DIRECT}, /* staged: admit_quota */

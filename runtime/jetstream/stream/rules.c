@@ -2,6 +2,7 @@
 #include "jetstream/stream/stream_private.h"
 
 #include "jetstream/consumer/dead_copy.h"
+#include "store/format/record.h"
 #include "store/msg_ttl.h"
 #include "store/room.h"
 #include "tier/tier.h"
@@ -44,12 +45,16 @@ enum verdict refuse_sequence(struct incoming *d, enum header said, uint64_t actu
     return VERDICT_REFUSED;
 }
 
+/* Refuses a message that a file store could not write, or could not read again. */
 enum verdict rule_record_size(struct incoming *d)
 {
-    if (d->s->config.storage != STORE_FILE ||
-        message_size(STORE_FILE, d->subject, d->hdr, d->data) <= STORE_RECORD_MAX)
+    if (d->s->config.storage != STORE_FILE)
         return VERDICT_PASS;
-    return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_TOO_LARGE));
+    if (message_size(STORE_FILE, d->subject, d->hdr, d->data) > STORE_RECORD_MAX)
+        return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_TOO_LARGE));
+    if (d->hdr.len > 0 && record_headers_end_elsewhere(d->hdr, d->data))
+        return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, "message headers do not end with an empty line");
+    return VERDICT_PASS;
 }
 
 enum verdict rule_sealed(struct incoming *d)

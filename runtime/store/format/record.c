@@ -87,13 +87,30 @@ void record_erase(uint8_t *rec, const struct hash_key *key, const uint8_t *fill)
     put_u64(rec + size - STORE_SUM_SIZE, record_sum(rec, key, size, false));
 }
 
-/* No checksum covers the header length. A header block says itself where it ends; one that does not end there
- * has had its length damaged. */
-static bool headers_end_right(const struct record *r)
+static uint8_t byte_at(slice hdr, slice data, size_t i)
 {
-    slice all = slice_make(r->hdr.ptr, r->hdr.len + r->data.len); /* the body lies behind */
-    return !slice_starts(all, SLICE_LIT("NATS/1.0")) ||
-           (r->hdr.len >= 4 && memcmp(r->hdr.ptr + r->hdr.len - 4, "\r\n\r\n", 4) == 0);
+    return i < hdr.len ? hdr.ptr[i] : data.ptr[i - hdr.len];
+}
+
+/* Returns whether the headers, followed by the body, have `text` at this offset. */
+static bool has_at(slice hdr, slice data, size_t at, slice text)
+{
+    size_t n = 0;
+    while (n < text.len && at + n < hdr.len + data.len && byte_at(hdr, data, at + n) == text.ptr[n])
+        n++;
+    return n == text.len;
+}
+
+bool record_headers_end_elsewhere(slice hdr, slice data)
+{
+    const slice end = SLICE_LIT("\r\n\r\n");
+    if ((hdr.len >= end.len && memcmp(hdr.ptr + hdr.len - end.len, end.ptr, end.len) == 0) ||
+        !has_at(hdr, data, 0, SLICE_LIT("NATS/1.0")))
+        return false;
+    size_t at = 0;
+    while (at < hdr.len + data.len && !has_at(hdr, data, at, end))
+        at++;
+    return at < hdr.len + data.len;
 }
 
 enum record_fault record_decode(uint8_t *p, size_t left, const struct hash_key *key, struct record *out)
@@ -103,7 +120,8 @@ enum record_fault record_decode(uint8_t *p, size_t left, const struct hash_key *
         return fault;
     bool has_hdr = (get_u32(p) & RECORD_HAS_HEADERS) != 0;
     uint64_t sum = record_sum(p, key, out->size, has_hdr);
-    bool sound = sum == get_u64(p + out->size - STORE_SUM_SIZE) && (!has_hdr || headers_end_right(out));
+    bool sound = sum == get_u64(p + out->size - STORE_SUM_SIZE) &&
+                 !(has_hdr && record_headers_end_elsewhere(out->hdr, out->data));
     return sound ? RECORD_GOOD : RECORD_CHECKSUM;
 }
 

@@ -37,6 +37,10 @@ static void send_message(struct batch *b, unsigned i, const char *more, const ch
         if (isupper((unsigned char)member->key[0]))
             text_append(&headers, "%s: %s\r\n", member->key, member->text);
     }
+    int padding = (int)json_int_at(m, "header_size") -
+                  (int)(strlen("NATS/1.0\r\nPadding: \r\n\r\n") + headers.len + strlen(more));
+    if (padding > 0)
+        text_append(&headers, "Padding: %0*d\r\n", padding, 0);
     const char *block = text_append(&headers, "%s", more);
     text_append(&data, "%-*s", (int)json_int_at(m, "size"), json_text_at(m, "data"));
     if (reply == NULL)
@@ -134,7 +138,8 @@ static void publish_fast(struct batch *b, struct json *replies)
 }
 
 /* The word is "each", "pipelined", "atomic" or "fast". A batch may add "eob", "gap", "open" or "strict". A
- * message has a subject, data, a size to which spaces pad it, a number of times, and headers. */
+ * message has a subject, data, a size to which spaces pad it, a number of times, headers, and a header_size
+ * to which one more header pads them. */
 void perform_publish(struct world *w, const struct step *step, struct json *replies)
 {
     struct batch b = {.world = w, .stream = world_stream(w, step->target), .form = step->word};
