@@ -194,6 +194,45 @@ ON_BOTH(pinned_settings_outlast_updates)
     CU_ASSERT(consumer("", "num_pending") && strstr(rig.reply, "dead_letter") == NULL);
 }
 
+static bool worker_starts(const char *more, const char *wanted)
+{
+    return says(API "CONSUMER.CREATE.S.C",
+                text("{'stream_name':'S','action':'create','config':{'durable_name':'C',"
+                     "'ack_policy':'explicit'%s}}",
+                     more),
+                wanted);
+}
+
+ON_BOTH(a_create_stays_idempotent_when_the_streams_settings_change)
+{
+    create('S', ",'metadata':{'midge.order_by':'subject'}");
+    CU_ASSERT(worker_starts("", "'midge.order_by':'subject'"));
+    CU_ASSERT(stream("UPDATE", 'S', ",'metadata':{'midge.order_by':'token:2','midge.dead_letter':'d.x'}",
+                     "'state'"));
+    CU_ASSERT(worker_starts("", "'midge.order_by':'subject'") && strstr(rig.reply, "dead_letter") == NULL);
+    CU_ASSERT(stream("UPDATE", 'S', "", "'state'") && worker_starts("", "'midge.order_by':'subject'"));
+    CU_ASSERT(worker_starts(",'metadata':{'midge.order_by':'token:2'}", "10148"));
+}
+
+static void publish_block(const char *block, const char *data)
+{
+    sim_client_send(rig.clients[0][0], "HPUB s.a %zu %zu\r\n%s%s\r\n", strlen(block),
+                    strlen(block) + strlen(data), block, data);
+}
+
+/* The second message is refused, because its record would look like one with a damaged header length. */
+ON_BOTH(headers_without_an_empty_line_are_no_damage)
+{
+    create('S', "");
+    publish_block("NATS/1.0\r\nA: b\r\n", "one");
+    publish_block("NATS/1.0\r\nA: b\r\n", "\r\ntwo");
+    publish_block("NATS/1.0\nA: b\n\n", "three");
+    CU_ASSERT(says(INFO "S", "", "'last_seq':2,"));
+    crash();
+    CU_ASSERT(says(API "STREAM.MSG.GET.S", text("{'seq':1}"), "'data':'b25l'"));
+    CU_ASSERT(says(API "STREAM.MSG.GET.S", text("{'seq':2}"), "'data':'dGhyZWU='"));
+}
+
 ON_BOTH(a_memory_consumer_finds_its_backlog_after_restarts)
 {
     create('S', ",'retention':'interest'");
@@ -345,6 +384,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_marker_takes_the_place_of_its_message),
     UNIT_TEST(a_purge_resets_a_busy_counter),
     UNIT_TEST(pinned_settings_outlast_updates),
+    UNIT_TEST(a_create_stays_idempotent_when_the_streams_settings_change),
+    UNIT_TEST(headers_without_an_empty_line_are_no_damage),
     UNIT_TEST(a_memory_consumer_finds_its_backlog_after_restarts),
     UNIT_TEST(a_pause_keeps_the_backlog_of_an_interest_stream),
     UNIT_TEST(a_delay_and_a_reset_outlast_a_crash),

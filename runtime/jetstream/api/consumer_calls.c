@@ -195,9 +195,12 @@ static enum meta_verdict decide(struct js_call *call, struct meta_stream *s, con
         keep_start(&config, &(*c)->config);
     struct consumer_config own;
     struct codec_json_pair *pinned = NULL, *merged = NULL;
+    /* A repeated create must match, although the stream's settings may have changed since the first one. */
+    const struct stream_config defaults = {
+        .metadata = *c != NULL && b->action == ACTION_CREATE ? (*c)->config.metadata : s->config.metadata};
     bool copied =
         (*c == NULL || js_metadata_keep_pinned(&config.metadata, &(*c)->config.metadata, &pinned)) &&
-        consumer_settings_inherit(&config, &s->config, &merged) && consumer_config_copy(&own, &config);
+        consumer_settings_inherit(&config, &defaults, &merged) && consumer_config_copy(&own, &config);
     free(pinned);
     free(merged);
     if (!copied) {
