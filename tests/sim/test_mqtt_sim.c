@@ -171,6 +171,12 @@ static void several_writes_that_cross_leave_one_value(void)
     CU_ASSERT_PTR_NULL(mqtt_fleet_sim(920407, NULL));
 }
 
+/* A server that repeats the failed removal of an entry without a pause never ends this seed. */
+static void queues_are_served_while_a_full_disk_keeps_an_old_entry(void)
+{
+    CU_ASSERT_PTR_NULL(mqtt_sim(850061, NULL));
+}
+
 /* Plays only the cells of a single server. */
 static const char *fleet_on_one_server(uint64_t seed, FILE *log)
 {
@@ -202,6 +208,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_full_disk_after_an_election_closes_no_publisher),
     UNIT_TEST(a_member_with_a_full_disk_lets_the_meta_leader_reply_first),
     UNIT_TEST(several_writes_that_cross_leave_one_value),
+    UNIT_TEST(queues_are_served_while_a_full_disk_keeps_an_old_entry),
     UNIT_TEST(faults_of_fleets_are_found),
     UNIT_TEST(forgotten_messages_in_flight_are_found),
     UNIT_TEST(a_missing_pubrel_is_found),

@@ -71,16 +71,26 @@ void queue_entry_stored(struct queues *t, struct queue *q, uint64_t seq)
     q->entry = is_last ? 0 : seq;
 }
 
+/* A removal fails on a full disk. The rest then waits for a later turn, in its order, and the queues are
+ * served meanwhile. */
 void queues_remove_obsolete(struct queues *t)
 {
+    enum { OBSOLETE_MAX = 1 << 16 };
     struct byte_buf list = t->term.obsolete;
     struct byte_reader r = byte_reader_of(buf_view(&list));
+    size_t done = 0;
     t->term.obsolete = (struct byte_buf){0};
-    while (reader_left(&r) > 0 && t->state == QUEUES_SERVING) {
-        if (!stream_remove_own(t->stream, take_u64(&r)))
-            t->state = QUEUES_STALE;
+    while (done < list.len && t->state == QUEUES_SERVING && stream_remove_own(t->stream, take_u64(&r)))
+        done += sizeof(uint64_t);
+    if (done < list.len) {
+        struct byte_buf rest = {0};
+        buf_bytes(&rest, list.ptr + done, list.len - done);
+        buf_slice(&rest, buf_view(&t->term.obsolete));
+        rest.failed |= t->term.obsolete.failed;
+        buf_free(&t->term.obsolete);
+        t->term.obsolete = rest;
     }
-    if (list.failed)
+    if (list.failed || list.len - done > OBSOLETE_MAX * sizeof(uint64_t)) /* The next term finds them. */
         t->state = QUEUES_STALE;
     buf_free(&list);
 }

@@ -345,7 +345,7 @@ static int64_t next_turn(const struct queues *t)
     bool ticks =
         term->queues.count + term->links.count + term->publishers.count + stream_consumer_count(t->stream) >
             0 ||
-        stream_config(t->stream)->max_age > 0;
+        term->obsolete.len > 0 || stream_config(t->stream)->max_age > 0;
     int64_t due = earlier_if(ticks, term->tick_at, STORE_TIME_NONE);
     due = earlier_if(term->spares_until != 0, term->spares_until, due);
     due = earlier_if(term->evict_at != 0, term->evict_at, due);
@@ -387,8 +387,8 @@ static int64_t serve(struct queues *t, struct queue_limits limits)
     if (t->now >= term->release_at)
         queues_release(t);
     queues_remove_obsolete(t);
-    if (t->state != QUEUES_SERVING)
-        return t->now + QUEUES_TICK;
+    if (t->state != QUEUES_SERVING) /* The next term would probably fail in the same way. */
+        return t->load_at = t->now + QUEUES_TICK;
     return evicting == STORE_MORE || indexing == STORE_MORE || serving == STORE_MORE ? STREAM_NOW
                                                                                      : next_turn(t);
 }
@@ -429,6 +429,8 @@ int64_t queues_turn(struct queues *t, bool leads, struct queue_limits limits, in
         end_term(t);
     if (!leads)
         return follow(t);
+    if (t->state == QUEUES_IDLE && now < t->load_at)
+        return t->load_at;
     if (t->state == QUEUES_IDLE && (t->term.filters = filter_index_new(t->seed)) != NULL)
         t->state = QUEUES_LOADING;
     if (t->state == QUEUES_LOADING) {

@@ -192,6 +192,7 @@ struct queues {
     struct stream *stream;
     struct queues_sink sink;
     enum queues_state state;
+    int64_t load_at;             /* no term begins before this time */
     bool has_entries, must_look; /* the stream may have entries; that is to be checked */
     bool has_warned_of_retries;  /* the log has reported messages that nothing would retry */
     bool kept_blindly;           /* retention has asked about a message while the entries were not read */

@@ -40,11 +40,15 @@ bool stream_store_own(struct stream *s, slice subject, slice data, int64_t now)
 
 bool stream_remove_own(struct stream *s, uint64_t seq)
 {
-    bool removed;
-    stream_wake(s, STREAM_NOW);
-    if (is_replicated(s))
-        return s->options.log.propose(s->options.log.ctx,
-                                      &(struct stream_entry){.kind = STREAM_REMOVE, .seq = seq});
-    enum store_rc rc = store_remove(s->store, seq, STORE_REMOVE, &removed);
-    return rc == STORE_OK || rc == STORE_NOT_FOUND;
+    bool ok, removed;
+    if (is_replicated(s)) {
+        ok = s->options.log.propose(s->options.log.ctx,
+                                    &(struct stream_entry){.kind = STREAM_REMOVE, .seq = seq});
+    } else {
+        enum store_rc rc = store_remove(s->store, seq, STORE_REMOVE, &removed);
+        ok = rc == STORE_OK || rc == STORE_NOT_FOUND;
+    }
+    if (ok) /* A turn after a failure would only repeat it. */
+        stream_wake(s, STREAM_NOW);
+    return ok;
 }
