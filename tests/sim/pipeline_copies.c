@@ -262,6 +262,9 @@ void copies_check(struct pipeline *p)
     pipe_wait(p, 200 * PIPE_MS);
     for (unsigned waited = 0, step = 2; !all_agree(p, why) && !pipe_failed(p); waited += step, step *= 2) {
         pipe_trace(p, "not yet: %s", why);
+        /* T may resume at the end of an older backup, and then shows its position only with a new message. */
+        if (strstr(why, "T does not end") == why && c->messages[c->origin.at[c->origin.last]].restored)
+            copies_publish(p);
         if (waited >= PIPE_PATIENCE_S)
             pipe_fail(p, "%s", why);
         pipe_wait(p, step * PIPE_SECOND);
