@@ -364,13 +364,28 @@ static void run_rmm(void)
     output_line("Message %lld of stream %s was deleted", seq, name);
 }
 
-/* Returns whether the new configuration lets the server remove messages that the old one keeps. */
+static bool has_source(slice config, slice source)
+{
+    for (struct json_walk w = json_walk_of(json_get(config, "sources")); json_next(&w);) {
+        if (slice_eq(json_get_text(w.value, "name"), json_get_text(source, "name")) &&
+            slice_eq(json_get_text(w.value, "external.api"), json_get_text(source, "external.api")))
+            return true;
+    }
+    return false;
+}
+
+/* Returns whether the new configuration lets the server remove messages that the old one keeps. An origin may
+ * drop what it has kept for a source. */
 static bool removes_messages(slice before, slice after)
 {
     static const char *const limits[] = {"max_msgs", "max_bytes", "max_age", "max_msgs_per_subject"};
     for (size_t i = 0; i < sizeof limits / sizeof limits[0]; i++) {
         int64_t was = json_get_int(before, limits[i]), is = json_get_int(after, limits[i]);
         if (is > 0 && (was <= 0 || is < was))
+            return true;
+    }
+    for (struct json_walk w = json_walk_of(json_get(before, "sources")); json_next(&w);) {
+        if (!has_source(after, w.value))
             return true;
     }
     return !slice_eq(json_get(before, "retention"), json_get(after, "retention"));

@@ -636,6 +636,34 @@ def test_store_commands_expire_nothing_after_a_crash(p):
         assert len(p.run("store", "dump", store).splitlines()) == 5
 
 
+def test_move_account_keeps_the_notes_of_an_encrypted_stream(p):
+    p.program = MIDGE
+    jetstream = "jetstream { store_dir: js, key: secret }\n"
+    server, port = p.serve(jetstream)
+    p.run("stream", "add", "S", "--retention", "interest")
+    for name, memory in ("mem", True), ("file", False):
+        config = {"durable_name": name, "ack_policy": "explicit", "mem_storage": memory,
+                  "filter_subject": "S" if memory else "other"}
+        reply = Client(port).call(f"$JS.API.CONSUMER.CREATE.S.{name}", {"stream_name": "S", "config": config})
+        assert "error" not in reply
+    p.run("pub", "-J", "S", "m", "--count", "5")
+    server.terminate()
+    server.wait()
+    p.run("store", "move-account", "--key", "secret", "js", "$G", "APP")
+    p.serve(jetstream + "no_auth_user: a\naccounts { APP { jetstream: on, users: [{user: a, password: a}] } }")
+    assert p.json("stream", "info", "S")["state"]["messages"] == 5
+
+
+def test_edit_asks_before_it_removes_a_source(p):
+    p.serve("jetstream { store_dir: js }")
+    for name in "A", "B":
+        p.run("stream", "add", name)
+    p.run("stream", "add", "S", "--source", "A")
+    assert "--force" in p.run("stream", "edit", "S", "--source", "B", code=USAGE)
+    p.run("stream", "edit", "S", "--source", "A", "--source", "B")
+    assert [s["name"] for s in p.json("stream", "info", "S")["config"]["sources"]] == ["A", "B"]
+
+
 def test_replace_checks_before_it_deletes(p):
     small_account(p)
     created = p.json("stream", "info", "A")["created"]

@@ -1,6 +1,7 @@
 #include "jetstream/directory/changes.h"
 
 #include "jetstream/directory/adopt_list.h"
+#include "store/notes_reseal.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -248,6 +249,10 @@ static enum store_rc reseal_stream(const struct pass *p, const char *dir, slice 
     enum store_rc rc = reseal(p, dir, "meta.key", context);
     if (rc == STORE_OK)
         rc = reseal_below(p, dir, "msgs", stream);
+    struct store_keys keys = p->change->root->keys;
+    keys.info = p->from;
+    if (rc == STORE_OK)
+        rc = store_notes_reseal(p->change->root->disk, dir, &keys, p->to);
     return rc == STORE_OK ? reseal_below(p, dir, "obs", stream) : rc;
 }
 

@@ -5,6 +5,7 @@
 #include "store/notes.h"
 
 #include "store/file/notes_private.h"
+#include "store/notes_reseal.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -490,6 +491,16 @@ static enum store_rc read_frames(struct reader *r, store_notes_fn fn, void *ctx)
     return rc == STORE_EOF ? STORE_OK : rc;
 }
 
+/* Returns N for the name notes.N, and 0 for any other. */
+static uint64_t file_number(const char *name)
+{
+    char *end;
+    if (!slice_starts(slice_str(name), SLICE_LIT(NOTES_PREFIX)))
+        return 0;
+    uint64_t number = strtoull(name + strlen(NOTES_PREFIX), &end, 10);
+    return *end == '\0' && number <= STORE_SEQUENCE_MAX ? number : 0;
+}
+
 /* Creates fs->notes, as a stale log, if the store has such files. */
 static enum store_rc find_files(struct file_store *fs)
 {
@@ -497,11 +508,8 @@ static enum store_rc find_files(struct file_store *fs)
     uint64_t lowest = UINT64_MAX, highest = 0;
     enum store_rc rc = files_list_dir(fs->host.disk, fs->dir, &list);
     for (size_t i = 0; rc == STORE_OK && i < list.count; i++) {
-        char *end;
-        if (!slice_starts(slice_str(list.names[i]), SLICE_LIT(NOTES_PREFIX)))
-            continue;
-        uint64_t number = strtoull(list.names[i] + strlen(NOTES_PREFIX), &end, 10);
-        if (*end != '\0' || number == 0 || number > STORE_SEQUENCE_MAX)
+        uint64_t number = file_number(list.names[i]);
+        if (number == 0)
             continue;
         lowest = number < lowest ? number : lowest;
         highest = number > highest ? number : highest;
@@ -554,4 +562,62 @@ enum store_rc store_notes_read(struct store *s, store_notes_fn fn, void *ctx)
     close_reader(&newest);
     close_reader(&previous);
     return rc == STORE_EOF ? STORE_OK : rc;
+}
+
+/* ---- another account ---- */
+
+/* Returns the length of the frame at `at` without its checksum, or 0 if it is not intact. Advances `sum`. */
+static size_t intact_frame(const struct byte_buf *file, size_t at, uint64_t *sum)
+{
+    if (file->len < at + FRAME_EXTRA || get_u32(file->ptr + at) > file->len - at - FRAME_EXTRA)
+        return 0;
+    size_t len = sizeof(uint32_t) + get_u32(file->ptr + at);
+    *sum = hash_chained(*sum, slice_make(file->ptr + at, len));
+    return *sum == get_u64(file->ptr + at + len) ? len : 0;
+}
+
+/* The sealed key keeps its size. The checksums of all intact frames change with it. */
+static enum store_rc reseal_file(struct disk *disk, const char *dir, const char *path,
+                                 const struct store_keys *keys, slice account)
+{
+    enum { KEY_AT = sizeof(uint32_t) + 2 + 8 }; /* in the first frame; see make_head */
+    struct byte_buf file = {0};
+    struct crypt_key key;
+    uint64_t sum = 0, new_sum = 0;
+    uint8_t kek[32];
+    bool foreign;
+    enum store_rc rc = files_read(disk, path, SIZE_MAX / 4, &file);
+    size_t len = rc == STORE_OK ? intact_frame(&file, FIRST_FRAME, &sum) : 0;
+    uint8_t *sealed = len > KEY_AT ? file.ptr + FIRST_FRAME + KEY_AT : NULL;
+    if (sealed != NULL &&
+        keyring_open(keys, KEY_CONTEXT, slice_make(sealed, len - KEY_AT), &key, &foreign) == STORE_OK) {
+        crypt_kek(keys->key, account, KEY_CONTEXT, kek);
+        if (crypt_key_file_size(key.cipher) != len - KEY_AT || !crypt_key_seal(&key, kek, sealed))
+            rc = STORE_NO_MEMORY;
+        for (size_t at = FIRST_FRAME; len > 0; len = intact_frame(&file, at, &sum)) {
+            new_sum = hash_chained(new_sum, slice_make(file.ptr + at, len));
+            put_u64(file.ptr + at + len, new_sum);
+            at += len + STORE_SUM_SIZE;
+        }
+        rc = rc == STORE_OK ? files_write(disk, path, buf_view(&file), dir) : rc;
+        crypt_forget(&key);
+        explicit_bzero(kek, sizeof kek);
+    }
+    buf_free(&file);
+    return rc;
+}
+
+enum store_rc store_notes_reseal(struct disk *disk, const char *dir, const struct store_keys *keys,
+                                 slice account)
+{
+    char path[DISK_PATH_MAX];
+    struct files_list list = {0};
+    enum store_rc rc = files_list_dir(disk, dir, &list);
+    for (size_t i = 0; rc == STORE_OK && i < list.count; i++) {
+        if (file_number(list.names[i]) != 0)
+            rc = files_path(path, dir, list.names[i]) ? reseal_file(disk, dir, path, keys, account)
+                                                      : STORE_INVALID;
+    }
+    files_free_list(&list);
+    return rc;
 }
