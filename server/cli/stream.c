@@ -374,8 +374,18 @@ static bool has_source(slice config, slice source)
     return false;
 }
 
-/* Returns whether the new configuration lets the server remove messages that the old one keeps. An origin may
- * drop what it has kept for a source. */
+/* Returns whether the new configuration lacks a source that lags or fails. Its origin may drop the rest. */
+static bool abandons_backlog(slice info, slice after)
+{
+    for (struct json_walk w = json_walk_of(json_get(info, "sources")); json_next(&w);) {
+        bool lags = json_get_int(w.value, "lag") > 0 || json_get(w.value, "error").len > 0;
+        if (lags && !has_source(after, w.value))
+            return true;
+    }
+    return false;
+}
+
+/* Returns whether the new configuration lets the server remove messages that the old one keeps. */
 static bool removes_messages(slice before, slice after)
 {
     static const char *const limits[] = {"max_msgs", "max_bytes", "max_age", "max_msgs_per_subject"};
@@ -384,22 +394,18 @@ static bool removes_messages(slice before, slice after)
         if (is > 0 && (was <= 0 || is < was))
             return true;
     }
-    for (struct json_walk w = json_walk_of(json_get(before, "sources")); json_next(&w);) {
-        if (!has_source(after, w.value))
-            return true;
-    }
     return !slice_eq(json_get(before, "retention"), json_get(after, "retention"));
 }
 
 static void run_edit(void)
 {
     const char *name = operand_name(0, "stream");
-    slice before = json_get(info_of(name), "config");
+    slice current = info_of(name), before = json_get(current, "config");
     slice after = json_set(with_flags(config_from_file(before)), "name", json_of_text(slice_str(name)));
     bool changed = api_print_changes(before, after);
     if (!changed || flag_on("dry-run"))
         return;
-    if (removes_messages(before, after))
+    if (removes_messages(before, after) || abandons_backlog(current, after))
         output_confirm("change stream %s, which may remove messages", name);
     slice info = api_call(named(name), cli_format("STREAM.UPDATE.%s", name), after);
     if (flag_on("json"))

@@ -654,14 +654,19 @@ def test_move_account_keeps_the_notes_of_an_encrypted_stream(p):
     assert p.json("stream", "info", "S")["state"]["messages"] == 5
 
 
-def test_edit_asks_before_it_removes_a_source(p):
+def test_edit_asks_before_it_removes_a_source_that_lags(p):
+    p.program = MIDGE
     p.serve("jetstream { store_dir: js }")
     for name in "A", "B":
         p.run("stream", "add", name)
-    p.run("stream", "add", "S", "--source", "A")
+    p.run("pub", "-J", "A", "m", "--count", "5")
+    p.run("stream", "add", "S", "--source", "A", "--max-msgs", "1", "--discard", "new")
+    while p.json("stream", "info", "S")["sources"][0]["lag"] == 0:
+        time.sleep(0.05)
     assert "--force" in p.run("stream", "edit", "S", "--source", "B", code=USAGE)
     p.run("stream", "edit", "S", "--source", "A", "--source", "B")
-    assert [s["name"] for s in p.json("stream", "info", "S")["config"]["sources"]] == ["A", "B"]
+    p.run("stream", "edit", "S", "--source", "A")
+    assert [s["name"] for s in p.json("stream", "info", "S")["config"]["sources"]] == ["A"]
 
 
 def test_replace_checks_before_it_deletes(p):
