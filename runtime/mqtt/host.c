@@ -8,10 +8,9 @@
 #include <stdlib.h>
 
 #define END_TIMEOUT       (2 * MQTT_SECOND)
-#define END_TIMEOUT_ALONE (5 * MQTT_SECOND) /* Only a slow disk can be the cause then, and no lost quorum. \
-                                             */
-#define END_POLL     (MQTT_SECOND / 500)
-#define END_POLL_MAX (MQTT_SECOND / 10)
+#define END_TIMEOUT_ALONE (5 * MQTT_SECOND) /* Only a slow disk can be the cause then. */
+#define END_POLL          (MQTT_SECOND / 500)
+#define END_POLL_MAX      (MQTT_SECOND / 10)
 
 void mqtt_hash(slice name, char out[MQTT_HASH + 1])
 {
