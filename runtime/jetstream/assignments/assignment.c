@@ -394,6 +394,10 @@ void meta_snapshot_consumer(struct meta_snapshot *s, const struct consumer_assig
     codec_json_key(&s->w, SLICE_LIT("consumer"));
     codec_json_raw(&s->w, a->consumer);
     put_group(&s->w, &a->group, a->has_group);
+    if (a->state.len > 0) { /* A replica that lacked it could lead, and start like a new consumer. */
+        codec_json_key(&s->w, SLICE_LIT("state"));
+        codec_json_raw(&s->w, a->state);
+    }
     codec_json_object_end(&s->w);
 }
 

@@ -22,7 +22,7 @@ struct replica {
     struct stream_group *engine;
     bool regrouped;        /* the group's members have changed since the last turn */
     bool awaits_consumers; /* as in replica_config */
-    bool unrestored;       /* likewise, until another server leads */
+    bool unrestored;       /* likewise, until another server serves as leader */
     raft_id founder;       /* likewise, until the log shows that a leader has served */
     char unsubscribed[64]; /* the subject of a subscription that has failed, or empty */
     struct net_timer timer;
@@ -367,6 +367,13 @@ bool replica_is_rolled_back(const struct replica *r)
     return r->rolled_back;
 }
 
+/* The log shows that a leader has served the stream. */
+static void note_served(struct replica *r)
+{
+    r->founder = 0;
+    r->unrestored &= atomic_load(&r->member.stream->leader) == 0; /* Otherwise that was another server. */
+}
+
 /* ---- from the Raft group ---- */
 
 static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft_entry *entries, size_t count)
@@ -378,7 +385,7 @@ static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft
         stream_group_delayed(r->engine, s.pindex);
     for (size_t i = 0; r->founder != 0 && i < count; i++) {
         if (entries[i].type == RAFT_NORMAL || entries[i].type == RAFT_SNAPSHOT)
-            r->founder = 0;
+            note_served(r);
     }
     stream_group_committed(r->engine, index, entries, count);
 }
@@ -387,7 +394,7 @@ static void on_state(void *ctx, uint64_t index, slice data)
 {
     struct replica *r = ctx;
     if (index > 1) /* The first entry is that of the election. */
-        r->founder = 0;
+        note_served(r);
     stream_group_state(r->engine, index, data);
 }
 
@@ -410,8 +417,8 @@ static void on_note(void *ctx, const struct raft_effect *note)
         if (note->peer != 0) {
             leader_wait_drop(&r->member.unled);
             atomic_store(&h->leaderless, 0);
-            r->unrestored = false;
-            js_waiters_drop(&h->clients); /* the leader replies */
+            r->unrestored &= r->founder != 0; /* That leader only waits for the founder. */
+            js_waiters_drop(&h->clients);     /* the leader replies */
             stream_group_new_leader(r->engine);
         }
         stream_group_on_leader_change(r->engine, false, note->term);
