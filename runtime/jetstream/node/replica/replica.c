@@ -367,11 +367,12 @@ bool replica_is_rolled_back(const struct replica *r)
     return r->rolled_back;
 }
 
-/* The log shows that a leader has served the stream. */
+/* Notes that a leader has served the stream. If that is another server, the stream exists without this
+ * one's backup, so it must not be removed as an interrupted restore. */
 static void note_served(struct replica *r)
 {
     r->founder = 0;
-    r->unrestored &= atomic_load(&r->member.stream->leader) == 0; /* Otherwise that was another server. */
+    r->unrestored &= atomic_load(&r->member.stream->leader) == 0;
 }
 
 /* ---- from the Raft group ---- */
@@ -417,8 +418,9 @@ static void on_note(void *ctx, const struct raft_effect *note)
         if (note->peer != 0) {
             leader_wait_drop(&r->member.unled);
             atomic_store(&h->leaderless, 0);
-            r->unrestored &= r->founder != 0; /* That leader only waits for the founder. */
-            js_waiters_drop(&h->clients);     /* the leader replies */
+            /* Before the founder has served, that leader only returns the lead to it. */
+            r->unrestored &= r->founder != 0;
+            js_waiters_drop(&h->clients); /* the leader replies */
             stream_group_new_leader(r->engine);
         }
         stream_group_on_leader_change(r->engine, false, note->term);
