@@ -18,7 +18,7 @@ struct run {
         enum stream stream;
         bool acked, contested; /* contested: the cluster had another stream of that name */
     } messages[MESSAGES_MAX];
-    unsigned count, renames;
+    unsigned count, renames, fed;
 };
 
 static char violation[SIM_REFUSAL_MAX + 256];
@@ -152,13 +152,44 @@ static bool check_stream(struct run *r, unsigned server, enum stream s)
     return true;
 }
 
+/* The interest stream FEED gets a mirror and a sourcing stream. */
+static bool create_copies(struct run *r)
+{
+    static const char *const requests[][2] = {
+        {"$JS.API.STREAM.CREATE.FEED", "{\"name\":\"FEED\",\"retention\":\"interest\"}"},
+        {"$JS.API.STREAM.CREATE.MIRROR", "{\"name\":\"MIRROR\",\"mirror\":{\"name\":\"FEED\"}}"},
+        {"$JS.API.STREAM.CREATE.SUM", "{\"name\":\"SUM\",\"sources\":[{\"name\":\"FEED\"}]}"}};
+    for (size_t i = 0; i < sizeof requests / sizeof requests[0]; i++) {
+        if (!expect(rig_await(&r->o.rig, 0, requests[i][0], requests[i][1], "\"state\""), "%s fails",
+                    requests[i][0]))
+            return false;
+    }
+    return true;
+}
+
+/* Both copies get a new message, and FEED then keeps it for no consumer of an earlier account or domain. */
+static bool check_copies(struct run *r, unsigned server)
+{
+    static const char *const infos[] = {"$JS.API.STREAM.INFO.MIRROR", "$JS.API.STREAM.INFO.SUM"};
+    struct cluster_rig *rig = &r->o.rig;
+    char count[32];
+    snprintf(count, sizeof count, "\"messages\":%u,", ++r->fed);
+    bool ok = (r->fed > 1 || rig_await(rig, server, "$JS.API.CONSUMER.NAMES.FEED", "", "\"total\":2")) &&
+              rig_expect(rig, server, "FEED", "", "\"seq\":");
+    for (size_t i = 0; ok && i < 2; i++)
+        ok = rig_await(rig, server, infos[i], "", count);
+    return expect(ok, "a copy of FEED lacks message %u: %s", r->fed, rig->reply) &&
+           expect(rig_await(rig, server, "$JS.API.STREAM.INFO.FEED", "", "\"messages\":0,"),
+                  "FEED keeps a message that both copies have: %s", rig->reply);
+}
+
 /* ---- a single server ---- */
 
 static bool run_alone(struct run *r)
 {
     struct operator_config *c = &r->o.configs[0];
     c->cluster = NULL;
-    if (!start(r, 0) || !work(r, 0, ONE))
+    if (!start(r, 0) || !create_copies(r) || !check_copies(r, 0) || !work(r, 0, ONE))
         return false;
     end_anyhow(r, 0);
     snprintf(c->name, sizeof c->name, "first");
@@ -359,7 +390,8 @@ const char *operator_sim(uint64_t seed, FILE *log)
     r.sched = sim_server_sched(r.o.rig.servers[0]);
     bool ok = run_alone(&r) && grow(&r) && await_all(&r);
     for (unsigned i = 0; ok && i <= STEPS; i++)
-        ok = check_stream(&r, 0, ONE) && check_stream(&r, 0, THREE) && (i < STEPS ? step(&r) : shrink(&r));
+        ok = check_stream(&r, 0, ONE) && check_stream(&r, 0, THREE) && check_copies(&r, 0) &&
+             (i < STEPS ? step(&r) : shrink(&r));
     rig_close(&r.o.rig);
     return ok ? NULL : violation;
 }

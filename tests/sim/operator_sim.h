@@ -7,8 +7,8 @@
  * server. Servers are stopped, killed or lose power, and so do the commands.
  *
  * A run fails if an acknowledged message is neither served nor set aside, if one is set aside although no
- * other stream had its name, if a deleted consumer returns, or if a wrong start is not refused or changes a
- * file. Single-threaded. */
+ * other stream had its name, if a deleted consumer returns, if a mirror or source misses a message or leaves
+ * a consumer behind on its origin, or if a wrong start is not refused or changes a file. Single-threaded. */
 #ifndef SIM_OPERATOR_SIM_H
 #define SIM_OPERATOR_SIM_H
 

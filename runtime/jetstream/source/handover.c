@@ -153,9 +153,9 @@ bool handover_retire(const struct upstream *in, const struct stream_config *conf
                               .latest = in->last.ts != STORE_TIME_NONE ? in->last.ts : in->last.latest};
     source_name(in->config, &p->name);
     codec_out_put(&p->identity, codec_out_slice(&in->identity));
-    bool ok = codec_out_ok(&p->name) && codec_out_ok(&p->identity) &&
-              upstream_delete_subject(in, config, in->shares_origin, &p->deletes[0]) &&
-              (!in->renamed || upstream_delete_subject(in, config, !in->shares_origin, &p->deletes[1]));
+    codec_out_put(&p->deletes[1], superseded_subject(in));
+    bool ok = codec_out_ok(&p->name) && codec_out_ok(&p->identity) && codec_out_ok(&p->deletes[1]) &&
+              upstream_delete_subject(in, config, in->shares_origin, &p->deletes[0]);
     return add_predecessor(s, p, ok);
 }
 

@@ -30,21 +30,28 @@ static bool record(const struct upstream *in, enum fact_kind kind, slice value)
            stream_record(in->all->options.stream, kind, codec_out_slice(&in->name), value);
 }
 
+static enum fact_kind attachment_kind(const struct upstream *in)
+{
+    return upstream_is_mirror(in) ? FACT_MIRRORING : FACT_ATTACHMENT;
+}
+
 static bool record_attachment(const struct upstream *in)
 {
     struct byte_buf value = {0};
     struct codec_out to = js_out();
-    bool ok = in->config->has_consumer ||
-              upstream_delete_subject(in, in->all->config, in->shares_origin != in->renamed, &to);
-    buf_uv(&value, in->start);
+    codec_out_put(&to, superseded_subject(in));
+    bool ok = in->config->has_consumer || to.len > 0 ||
+              upstream_delete_subject(in, in->all->config, in->shares_origin, &to);
+    ok = ok && codec_out_ok(&to);
+    buf_uv(&value, upstream_is_mirror(in) ? 0 : in->start);
     buf_u8(&value, (in->acknowledges ? ACKNOWLEDGES : 0) | (in->continues ? CONTINUES : 0) |
                        (in->baseline.trimmed ? TRIMMED : 0) | NAMES_STREAM);
-    if (in->start == UINT64_MAX)
+    if (in->start == UINT64_MAX && !upstream_is_mirror(in))
         buf_uv(&value, (uint64_t)in->baseline.newest);
     buf_uv(&value, in->all->config->name.len);
     buf_slice(&value, in->all->config->name);
     buf_slice(&value, ok ? codec_out_slice(&to) : SLICE_EMPTY);
-    ok = ok && !value.failed && record(in, FACT_ATTACHMENT, buf_view(&value));
+    ok = ok && !value.failed && record(in, attachment_kind(in), buf_view(&value));
     buf_free(&value);
     free(to.ptr);
     return ok;
@@ -68,7 +75,8 @@ void upstream_record(struct upstream *in)
     if (!in->unrecorded || !codec_out_ok(&in->identity))
         return;
     if (upstream_is_mirror(in))
-        in->unrecorded = !record(in, FACT_ORIGIN, codec_out_slice(&in->identity));
+        in->unrecorded = !record(in, FACT_ORIGIN, codec_out_slice(&in->identity)) ||
+                         (in->acknowledges && !record_attachment(in));
     else if (in->start == UINT64_MAX)
         in->unrecorded = !record_attachment(in);
     else if (in->state == UPSTREAM_RUNNING || !in->recreated)
@@ -86,29 +94,20 @@ static void take_baseline(struct upstream *in)
     handover_inherit(in);
 }
 
-/* Returns true if the recorded consumer has the name from before `shares_origin` changed. An allocation
- * failure counts as that, which costs only a needless delete. */
-static bool was_renamed(const struct upstream *in, const struct attachment *a)
-{
-    struct codec_out old = js_out();
-    bool renamed = !in->config->has_consumer &&
-                   (!upstream_delete_subject(in, in->all->config, !in->shares_origin, &old) ||
-                    slice_eq(a->delete_subject, codec_out_slice(&old)));
-    free(old.ptr);
-    return renamed;
-}
-
 void upstream_locate(struct upstream *in)
 {
     struct stream *stream = in->all->options.stream;
+    const struct fact *attached = fact_of(in, attachment_kind(in));
+    const struct attachment a = attached != NULL ? attachment_of(attached) : (struct attachment){0};
     struct store_state st;
+    if (!in->placed)
+        superseded_recover(in, &a);
     if (upstream_is_mirror(in)) {
         store_state(stream_store(stream), &st);
         in->seq = st.last;
         return;
     }
     const struct source_position p = stream_position(stream, codec_out_slice(&in->name));
-    const struct fact *attached = fact_of(in, FACT_ATTACHMENT);
     in->seq = p.seq;
     in->identity.len = 0;
     codec_out_put(&in->identity, p.identity);
@@ -124,10 +123,8 @@ void upstream_locate(struct upstream *in)
         in->unrecorded |= in->start == UINT64_MAX;
         return;
     }
-    const struct attachment a = attachment_of(attached);
     in->start = a.start;
     in->baseline = a.baseline;
-    in->renamed |= was_renamed(in, &a);
     in->acknowledges = a.acknowledges;
     in->continues = a.continues;
 }

@@ -399,8 +399,8 @@ static void remove_consumer(const struct upstream *in, const struct stream_confi
 void upstream_remove_consumer(const struct upstream *in, const struct stream_config *config)
 {
     remove_consumer(in, config, in->shares_origin);
-    if (in->renamed)
-        remove_consumer(in, config, !in->shares_origin);
+    if (superseded_subject(in).len > 0)
+        source_send_delete(in->all, superseded_subject(in));
 }
 
 /* ---- the answer ---- */
@@ -615,9 +615,6 @@ static void run(struct upstream *in, const struct answer *a, int64_t now)
         upstream_note_gap(in, start + 1);
         upstream_advance(in, start, origin_time(a), false);
     }
-    if (in->renamed) /* until now it has made an interest stream keep the messages */
-        remove_consumer(in, in->all->config, !in->shares_origin);
-    in->renamed = false;
     if (in->acknowledges && !takes_acks(a)) /* The origin has limits retention now. */
         remove_consumer(in, in->all->config, in->shares_origin);
     warn_of_expiry(in, a);

@@ -115,6 +115,7 @@ static void free_upstream(struct upstream *in)
     free(in->name.ptr);
     free(in->consumer.ptr);
     free(in->deliver.ptr);
+    free(in->superseded.ptr);
     free(in->identity.ptr);
     free(in->offered.ptr);
     free(in->flow_reply.ptr);
@@ -149,6 +150,7 @@ static struct upstream *make_upstream(struct sourcing *s, const struct stream_so
                             .at = STORE_TIME_NONE,
                             .consumer = js_out(),
                             .deliver = js_out(),
+                            .superseded = js_out(),
                             .requested_at = STORE_TIME_NONE,
                             .last_received = STORE_TIME_NONE,
                             .began = STORE_TIME_NONE,
@@ -343,19 +345,20 @@ static bool find_shared_origins(struct sourcing *s, int64_t now)
     for (size_t i = 0; i < n; i++)
         sorted[i] = s->by_name.items[i].value;
     qsort(sorted, n, sizeof(struct upstream *), by_origin);
-    for (size_t i = 0; i < n; i++) {
+    bool ok = true;
+    for (size_t i = 0; ok && i < n; i++) {
         struct upstream *in = sorted[i];
         bool shares = (i > 0 && by_origin(&sorted[i - 1], &in) == 0) ||
                       (i + 1 < n && by_origin(&sorted[i + 1], &in) == 0);
         if (shares != in->shares_origin && in->placed && !in->config->has_consumer) {
-            in->renamed = true;
+            ok = superseded_set(in, in->shares_origin);
             in->requested_at = STORE_TIME_NONE;
             upstream_retry(in, false, now);
         }
         in->shares_origin = shares;
     }
     free(sorted);
-    return true;
+    return ok;
 }
 
 bool sourcing_update(struct sourcing *s, int64_t now)
@@ -534,6 +537,7 @@ static void look_after(struct upstream *in, int64_t now)
         upstream_retry(in, false, now);
     } else {
         in->at = in->last_received + silence;
+        superseded_delete(in);
     }
 }
 
@@ -593,6 +597,8 @@ bool sourcing_receive(struct sourcing *s, const struct sourcing_msg *l, int64_t 
         return true;
     if (in->state == UPSTREAM_REQUESTING && l->tag == in->answer_tag)
         upstream_on_reply(in, l, now);
+    else if (in->state == UPSTREAM_RUNNING && l->tag == in->answer_tag)
+        superseded_on_reply(in, l);
     else if (in->deliveries != NULL && l->tag == in->delivery_tag)
         return upstream_receive(in, l, now);
     return true;

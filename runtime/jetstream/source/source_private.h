@@ -93,7 +93,6 @@ struct upstream {
     bool wanted; /* during sourcing_update: the new configuration has this upstream */
     /* Other sources name the same stream, so the consumer's name includes the filters. */
     bool shares_origin;
-    bool renamed;      /* `shares_origin` changed: the old consumer is deleted once the new one exists */
     bool placed;       /* its position is known */
     bool succeeds;     /* an update has put it in the place of other upstreams of its origin (handover.c) */
     bool continues;    /* it has started at their position */
@@ -105,11 +104,12 @@ struct upstream {
     void *answers, *deliveries; /* subscriptions, or NULL */
     uint32_t answer_tag, delivery_tag;
     enum request_level level;
-    struct codec_out consumer; /* the consumer's name */
-    struct codec_out deliver;  /* its deliver subject */
-    int64_t requested_at;      /* time of the last request, or STORE_TIME_NONE */
-    unsigned fails;            /* consecutive failures */
-    unsigned unanswered;       /* consecutive requests that timed out */
+    struct codec_out consumer;   /* the consumer's name */
+    struct codec_out deliver;    /* its deliver subject */
+    struct codec_out superseded; /* the subject that deletes its consumer of another name, or empty */
+    int64_t requested_at;        /* time of the last request, or STORE_TIME_NONE */
+    unsigned fails;              /* consecutive failures */
+    unsigned unanswered;         /* consecutive requests that timed out */
 
     /* Progress. */
     struct baseline baseline; /* valid until it has attached for the first time */
@@ -205,7 +205,7 @@ bool source_reply_is_final(slice reply);
 
 /* ---- record.c ---- */
 
-/* The value of a FACT_ATTACHMENT. Its members are those of the upstream. */
+/* The value of a FACT_ATTACHMENT or FACT_MIRRORING. Its members are those of the upstream. */
 struct attachment {
     uint64_t start;
     struct baseline baseline;
@@ -218,6 +218,21 @@ struct attachment attachment_of(const struct fact *);
 void upstream_record(struct upstream *);
 /* Reads the upstream's position from the stream. */
 void upstream_locate(struct upstream *);
+
+/* ---- superseded.c ---- */
+
+static inline slice superseded_subject(const struct upstream *in)
+{
+    return codec_out_ok(&in->superseded) ? codec_out_slice(&in->superseded) : SLICE_EMPTY;
+}
+/* Notes the consumer that the upstream has had with that `shares_origin`. Returns false on allocation
+ * failure. */
+bool superseded_set(struct upstream *, bool shares_origin);
+/* Notes the recorded consumer if the upstream now uses another name. */
+void superseded_recover(struct upstream *, const struct attachment *);
+/* Sends or repeats the request that deletes that consumer. The upstream must be running. */
+void superseded_delete(struct upstream *);
+void superseded_on_reply(struct upstream *, const struct sourcing_msg *);
 
 /* ---- handover.c ---- */
 
