@@ -717,6 +717,27 @@ static void a_group_with_a_steady_backlog_below_the_limit_drops_nothing(void)
     end();
 }
 
+/* The burst may arrive before the queue's next tick has seen that the consumer has caught up. */
+static void a_reader_that_has_just_caught_up_gets_all_of_a_burst(void)
+{
+    for (unsigned round = 0; round < 8; round++) {
+        add_server(round % 2 == 0 ? "max_ack_pending: 10, max_queued_messages: 2"
+                                  : "max_ack_pending: 10, max_queued_messages: 2, session_form: consumers",
+                   JETSTREAM);
+        subscribe_and_leave(0, 's', round % 2 == 0 ? JOIN_T : SUBSCRIBE_T);
+        struct sim_client *publisher = log_in(0, 'p', false);
+        for (int i = 0; i < 5; i++)
+            publish(publisher, TO("t", 1), 'o', PAYLOAD);
+        sim_server_run(servers[0], 6 * SECOND + round * SECOND / 8);
+        struct sim_client *c = log_in(0, 's', true);
+        sim_server_run(servers[0], SECOND / 10);
+        for (int i = 0; i < 20; i++)
+            publish(publisher, TO("t", 1), 'n', PAYLOAD);
+        CU_ASSERT_EQUAL(trickle(publisher, 0, c, 100, 5), 2 + 20);
+        end();
+    }
+}
+
 /* The session has 65 messages for a window of one, and the limit is reached only with the expired one. */
 static void an_expired_message_displaces_none_of_a_connected_client(void)
 {
@@ -787,6 +808,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_slow_reader_gives_way_in_a_store_that_is_nearly_full),
     UNIT_TEST(a_reader_that_is_only_briefly_behind_loses_nothing_in_a_full_store),
     UNIT_TEST(a_slow_reader_keeps_to_the_limit),
+    UNIT_TEST(a_reader_that_has_just_caught_up_gets_all_of_a_burst),
     UNIT_TEST(a_group_with_a_steady_backlog_below_the_limit_drops_nothing),
     UNIT_TEST(an_expired_message_displaces_none_of_a_connected_client),
     UNIT_TEST(a_message_that_expires_in_a_session_displaces_no_other_after_it_has_left),

@@ -86,7 +86,10 @@ static void set_counting(struct queues *t, struct queue *q, const struct holder_
     buf_free(&b);
 }
 
-/* Acks can remove the messages that are counted but not listed, and the queue then never finds them. */
+/* Acks can remove the messages that are counted but not listed, and the queue then never finds them.
+ *
+ * The queue learns of deliveries late, so new messages can arrive before it has seen the consumer catch up.
+ * They begin a new backlog, which has its own time of grace. */
 static void note_deliveries(const struct queues *t, struct queue *q, const struct holder_consumer *c)
 {
     struct queue_group *g = q->group;
@@ -98,7 +101,10 @@ static void note_deliveries(const struct queues *t, struct queue *q, const struc
         g->moved_at = t->now;
         if (q->filter_count == 0 && c->delivered >= g->level_end)
             queue_note_level(t, g);
+        if (c->delivered >= g->newest)
+            q->behind_at = t->now;
     }
+    g->newest = q->count_from == 0 ? q->newest : UINT64_MAX;
     g->delivered = c->delivered;
     g->deliveries = c->deliveries;
 }

@@ -76,6 +76,7 @@ struct queue_reader {
 struct queue_group {
     uint64_t delivered, dropped_through; /* sequences of the stream */
     uint64_t deliveries;                 /* as in struct holder_consumer */
+    uint64_t newest;                     /* the queue's newest message when `delivered` was last read */
     int64_t moved_at;                    /* when `delivered` last changed */
     /* When the consumer was last seen to keep up, and the stream's last sequence then. */
     int64_t level_at;
