@@ -109,11 +109,11 @@ static void test_expectation_sees_proposals(void)
     struct stream_rig *leader = &g.replica[0];
     start(&g, "\"subjects\":[\"s.>\"],\"allow_atomic\":true,\"allow_rollup_hdrs\":true");
     CU_ASSERT_STRING_EQUAL(rig_publish(leader, "s.a.1", EXPECTS("0", "s.a.*"), ""), "");
-
-    SAYS(rig_publish(leader, "s.a.2",
-                     EXPECTS("0", "s.>") "Nats-Batch-Id: x\nNats-Batch-Sequence: 1\nNats-Batch-Commit: 1\n",
-                     ""),
-         "10164");
+    CU_ASSERT_STRING_EQUAL(
+        rig_publish(leader, "s.a.2",
+                    EXPECTS("0", "s.>") "Nats-Batch-Id: x\nNats-Batch-Sequence: 1\nNats-Batch-Commit: 1\n",
+                    ""),
+        "");
     CU_ASSERT_STRING_EQUAL(rig_publish(leader, "s.b.1", EXPECTS("0", "s.b.*"), ""), "");
     CU_ASSERT_STRING_EQUAL(rig_publish(leader, "s.a.2", EXPECTS("0", "s.a.*"), ""), "");
     CU_ASSERT_EQUAL(g.proposed, 2);
@@ -125,6 +125,28 @@ static void test_expectation_sees_proposals(void)
     SAYS(leader->answer, "10164");
     CU_ASSERT_STRING_EQUAL(rig_publish(leader, "s.a.2", EXPECTS("1", "s.a.*"), ""), "");
     SAYS(commit(&g), "\"seq\":3}");
+    stop(&g);
+}
+
+#define IN_BATCH(id, seq) "Nats-Batch-Id: " id "\nNats-Batch-Sequence: " #seq "\n"
+#define COMMITS           "Nats-Batch-Commit: 1\n"
+
+static void test_racing_batches(void)
+{
+    static struct group g;
+    struct stream_rig *leader = &g.replica[0];
+    start(&g, "\"subjects\":[\"s.>\"],\"allow_atomic\":true");
+    rig_publish(leader, "s.a", IN_BATCH("won", 1) EXPECTS("0", "s.a"), "");
+    rig_publish(leader, "s.b", IN_BATCH("lost", 1), "");
+    rig_publish(leader, "s.a", IN_BATCH("lost", 2) EXPECTS("0", "s.a"), "");
+    CU_ASSERT_STRING_EQUAL(rig_publish(leader, "s.a", IN_BATCH("won", 2) COMMITS, ""), "");
+    CU_ASSERT_STRING_EQUAL(rig_publish(leader, "s.b", IN_BATCH("lost", 3) COMMITS, ""), "");
+
+    /* A batch that contradicts itself has lost no race. */
+    rig_publish(leader, "s.c", IN_BATCH("own", 1), "");
+    SAYS(rig_publish(leader, "s.c", IN_BATCH("own", 2) EXPECTS("3", "s.c") COMMITS, ""), "10164");
+    CU_ASSERT_EQUAL(g.proposed, 2);
+    SAYS(commit(&g), "\"err_code\":10071,\"description\":\"wrong last sequence: 2\"");
     stop(&g);
 }
 
@@ -440,6 +462,7 @@ int main(int argc, char **argv)
     static const struct unit_test tests[] = {
         UNIT_TEST(test_propose),
         UNIT_TEST(test_expectation_sees_proposals),
+        UNIT_TEST(test_racing_batches),
         UNIT_TEST(test_racing_writers),
         UNIT_TEST(test_counter),
         UNIT_TEST(test_step_down),

@@ -157,8 +157,8 @@ static bool open_batch(struct stream *s, slice id, int64_t now)
 
 /* ---- commit ---- */
 
-/* The messages as they will be stored, in `out`. */
-static enum verdict admit_all(struct stream *s, const struct atomic_batch *b, int64_t now,
+/* Writes the messages to `out` as they will be stored. Empties `*reply` if a refusal is sent later. */
+static enum verdict admit_all(struct stream *s, const struct atomic_batch *b, int64_t now, slice *reply,
                               struct js_failure *why, struct byte_buf *out)
 {
     struct byte_reader r = byte_reader_of(buf_view(&b->messages));
@@ -179,6 +179,8 @@ static enum verdict admit_all(struct stream *s, const struct atomic_batch *b, in
             v = VERDICT_REFUSED;
         } else {
             v = stream_admit_with(&d, &batch);
+            if (v == VERDICT_REFUSED && owed_postpone_refusal(&d, *reply))
+                *reply = SLICE_EMPTY;
         }
         /* Replicas transform the subject when they store it. */
         put_staged(out, &(struct staged){is_replicated(s) ? m.subject : d.subject, d.hdr, d.data});
@@ -338,11 +340,11 @@ static enum verdict find_or_open(struct incoming *d, uint64_t seq, bool eob, str
 }
 
 /* The batch is complete: VERDICT_LATER: it stays as it was before its last message. */
-static enum verdict commit(struct incoming *d, struct atomic_batch *b, bool eob)
+static enum verdict commit(struct incoming *d, struct atomic_batch *b, bool eob, slice *reply)
 {
     struct byte_buf checked = {0};
     (void)charge(d->s, b, -b->charged);
-    enum verdict v = admit_all(d->s, b, d->now, d->why, &checked);
+    enum verdict v = admit_all(d->s, b, d->now, reply, d->why, &checked);
     if (v == VERDICT_PASS)
         store_all(d, b, &checked, eob);
     buf_free(&checked);
@@ -401,7 +403,7 @@ bool atomic_publish(struct incoming *d)
     }
     if (v == VERDICT_PASS) {
         abandoned = NULL;
-        v = commit(d, b, eob);
+        v = commit(d, b, eob, &reply);
     }
     if (v == VERDICT_LATER) {
         s->staged_bytes -= b->messages.len - before;

@@ -32,13 +32,13 @@ void owed_note_proposal(struct stream *s, slice reply)
                               &(struct reply_item){.mark = stream_last_proposed(s), .message.reply = reply});
 }
 
-bool owed_postpone_refusal(const struct incoming *d)
+bool owed_postpone_refusal(const struct incoming *d, slice reply)
 {
     slice other = header_value(&d->headers, HEADER_EXPECTED_SUBJECT);
-    struct reply_item it = {
-        .mark = stream_last_proposed(d->s),
-        .message = {.reply = d->entry->message.reply, .data = other.len > 0 ? other : d->subject}};
+    struct reply_item it = {.mark = stream_last_proposed(d->s),
+                            .message = {.reply = reply, .data = other.len > 0 ? other : d->subject}};
     return d->why->error == JS_ERR_STREAM_WRONG_LAST_SEQUENCE_CONSTANT &&
+           (inflight_matches(&d->s->inflight, it.message.data) || d->s->inflight.rollups > 0) &&
            header_number(&d->headers, HEADER_EXPECTED_SUBJECT_SEQ, &it.count) &&
            d->s->owed.len - d->s->owed.head < OWED_MAX && reply_queue_put(&d->s->owed, &it);
 }

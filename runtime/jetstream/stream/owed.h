@@ -24,9 +24,10 @@ void stream_yield_batches(struct stream *, void (*keep)(void *ctx, const struct 
 
 /* Notes the publisher of the latest proposal. On allocation failure it gets a reply only after a commit. */
 void owed_note_proposal(struct stream *, slice reply);
-/* Postpones the refusal of a publish that has met a write in flight. Returns false if the caller must send
- * it: for any other refusal, beyond 64 MiB, and on allocation failure. */
-bool owed_postpone_refusal(const struct incoming *);
+/* Postpones the refusal of a message that has met a write in flight. In an atomic batch, `reply` is that of
+ * the commit. Returns false if the caller must send the refusal: for any other cause, beyond 64 MiB, and on
+ * allocation failure. */
+bool owed_postpone_refusal(const struct incoming *, slice reply);
 /* Sends the refusals that are due. If the lead `ends`, it replies to every publisher. */
 void owed_settle(struct stream *, bool ends);
 

@@ -32,7 +32,7 @@ static bool propose(struct incoming *d)
         d->no_interest = policy_skips(d);
         trace_outcome(d);
     }
-    if (v == VERDICT_REFUSED && !owed_postpone_refusal(d))
+    if (v == VERDICT_REFUSED && !owed_postpone_refusal(d, reply))
         reply_error(s, reply, d->why, 0);
     if (v == VERDICT_DUPLICATE)
         reply_puback(d, d->duplicate_of, true);
