@@ -328,6 +328,35 @@ static void a_purge_waits_for_the_first_leader_of_a_scale_up(void)
     rig_close(&rig);
 }
 
+static void step_down_after_a_scale_up(const char *step_down, int64_t delay)
+{
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_expect(&rig, 0, "$JS.API.STREAM.CREATE.S", "{\"name\":\"S\",\"subjects\":[\"s.>\"]}",
+                               "did_create"));
+    CU_ASSERT_FATAL(rig_expect(&rig, 0, "$JS.API.CONSUMER.CREATE.S.C",
+                               "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\"}}", "num_pending"));
+    CU_ASSERT_FATAL(rig_expect(&rig, 0, "s.a", "", "\"seq\":1"));
+    struct sim_client *c = rig_client(&rig, 1, false);
+    ask(c, "$JS.API.STREAM.UPDATE.S", "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":3}");
+    rig_run(&rig, delay);
+    ask(c, step_down, "");
+    rig_run(&rig, RIG_SECOND);
+    ask(c, "s.a", "");
+    ask(c, NEXT, "1");
+    rig_run(&rig, RIG_SECOND);
+    CU_ASSERT_PTR_NOT_NULL(strstr(sim_client_text(c), "\"seq\":2"));
+    CU_ASSERT_PTR_NOT_NULL(strstr(sim_client_text(c), "$JS.ACK."));
+    rig_close(&rig);
+}
+
+static void a_step_down_during_a_scale_up_leaves_a_leader(void)
+{
+    for (int64_t delay = RIG_MS; delay < 2 * RIG_SECOND; delay += delay / 2) {
+        step_down_after_a_scale_up("$JS.API.STREAM.LEADER.STEPDOWN.S", delay);
+        step_down_after_a_scale_up("$JS.API.CONSUMER.LEADER.STEPDOWN.S.C", delay);
+    }
+}
+
 static void a_list_that_meets_a_creation_is_complete(void)
 {
     rig_open(&rig, 1, 3, "");
@@ -455,6 +484,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(watchers_move_although_the_meta_leader_stops_too),
     UNIT_TEST(a_list_that_meets_a_creation_is_complete),
     UNIT_TEST(a_purge_waits_for_the_first_leader_of_a_scale_up),
+    UNIT_TEST(a_step_down_during_a_scale_up_leaves_a_leader),
     UNIT_TEST(publishes_from_a_distant_hub_outlast_step_downs),
     UNIT_TEST(an_evacuated_server_gets_nothing_until_it_restarts),
     UNIT_TEST(a_delete_covers_a_replica_that_has_missed_its_scale_down),

@@ -206,11 +206,12 @@ static void step_down(struct js_waiter *w)
 {
     struct group_member *m = group_member_find(w->stream, w->task->consumer);
     raft_id next;
-    /* The only replica would be elected again at once. */
+    /* A group's only member goes on, as in a scale-up before the others have joined. Only that member could
+     * be elected, and only after an election timeout. */
     finish_as(w, m == NULL || m->group == NULL ||
                      (js_group_choose_successor(w->node->cluster, m->group, &w->task->step_down, &next,
                                                 &w->failure) &&
-                      handover_begin(&m->handover, next)));
+                      (js_group_state(m->group).peers.count <= 1 || handover_begin(&m->handover, next))));
 }
 
 /* ---- consumers ---- */
