@@ -339,7 +339,7 @@ foreach(function stream_replay rule_expected_last_id stream_history_read stream_
     target_link_options(test_apply_sim PRIVATE -Wl,--wrap=${function})
 endforeach()
 foreach(program simulate test_apply_sim)
-    foreach(function stream_group_new stream_group_join stream_group_turn stream_group_free)
+    foreach(function stream_group_new stream_group_join stream_group_turn stream_group_free group_restore)
         target_link_options(${program} PRIVATE -Wl,--wrap=${function})
     endforeach()
 endforeach()

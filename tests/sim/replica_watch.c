@@ -21,6 +21,7 @@ struct watched_stream {
     uint64_t newest;   /* the highest index with a digest */
     bool stored[SEQS]; /* at that index */
     struct digest digests[INDEXES];
+    uint64_t ahead[INDEXES]; /* the highest index whose removals a snapshot at this index may contain */
 };
 
 /* One server's replica of one stream, through all its incarnations. */
@@ -33,6 +34,7 @@ struct replica {
     uint64_t checked; /* the last index with a digest, in this incarnation */
     uint64_t losses;
     bool fetching;
+    bool installed; /* it has taken a snapshot's state in this turn */
 };
 
 /* A group that has not joined its stream yet. */
@@ -179,6 +181,12 @@ static void observe(struct replica *r)
     r->fetching = status.catching_up;
     if (status.begun > r->comparable_from)
         r->comparable_from = status.begun;
+    uint64_t *ahead = &r->of->ahead[status.applied];
+    if (r->installed && *ahead > r->comparable_from)
+        r->comparable_from = *ahead;
+    r->installed = false;
+    if (status.begun == status.applied && r->comparable_from > *ahead)
+        *ahead = r->comparable_from;
     if (status.applied >= r->comparable_from && status.applied > r->checked && !r->fetching &&
         has_its_disk(r))
         check(r, &status);
@@ -248,6 +256,16 @@ void __wrap_stream_group_free(struct stream_group *g)
     if (made != NULL)
         made->group = NULL;
     __real_stream_group_free(g);
+}
+
+enum store_rc __real_group_restore(struct stream_group *g, slice state, uint64_t last);
+enum store_rc __wrap_group_restore(struct stream_group *g, slice state, uint64_t last);
+enum store_rc __wrap_group_restore(struct stream_group *g, slice state, uint64_t last)
+{
+    struct replica *r = replica_of(g);
+    if (r != NULL)
+        r->installed = true;
+    return __real_group_restore(g, state, last);
 }
 
 void __real_stream_group_turn(struct stream_group *g, int64_t now);

@@ -6,9 +6,12 @@
  *
  *     after a restart    until it is back at the highest index that it had applied before, unless it is empty
  *     after a catch-up   until it has applied what had been applied elsewhere when the catch-up ended
+ *     after a snapshot   as long as a replica that was exempt at the snapshot's index, and may have written
+ * it
  *
- * The program must be linked with --wrap for stream_group_join, stream_group_turn, stream_group_free
- * and stream_group_new. Streams must have different names and keep their group. Single-threaded. */
+ * The program must be linked with --wrap for stream_group_join, stream_group_turn, stream_group_free,
+ * stream_group_new and group_restore. Streams must have different names and keep their group.
+ * Single-threaded. */
 #ifndef SIM_REPLICA_WATCH_H
 #define SIM_REPLICA_WATCH_H
 
