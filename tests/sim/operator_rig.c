@@ -2,6 +2,7 @@
 
 #include "jetstream/assignments/apply_logs.h"
 #include "sim/sim_disk.h"
+#include "sim/volume_snapshot.h"
 #include "store/dir_lock.h"
 #include "store/storage.h"
 
@@ -249,19 +250,5 @@ size_t operator_items(struct operator_rig *o, unsigned server)
 
 bool operator_disk_has(struct operator_rig *o, unsigned server, const char *dir, const char *text)
 {
-    struct disk *disk = operator_disk(o, server);
-    struct files_list list = {0};
-    bool found = false, listed = files_list_dir(disk, dir, &list) == STORE_OK;
-    for (size_t i = 0; listed && !found && i < list.count; i++) {
-        char path[DISK_PATH_MAX];
-        struct byte_buf file = {0};
-        if (!files_path(path, dir, list.names[i]))
-            continue;
-        found = list.is_dir[i] ? operator_disk_has(o, server, path, text)
-                               : files_read(disk, path, UINT32_MAX, &file) == STORE_OK && file.len > 0 &&
-                                     memmem(file.ptr, file.len, text, strlen(text)) != NULL;
-        buf_free(&file);
-    }
-    files_free_list(&list);
-    return found;
+    return volume_has(o->rig.servers[server], dir, text);
 }

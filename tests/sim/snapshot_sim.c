@@ -6,12 +6,14 @@
 #include "sim/volume_snapshot.h"
 
 enum { SERVERS = 4, MESSAGES = 10, ACKED = 4, STEPS = 40, HEALTH_SECONDS = 90 };
-#define STEP (25 * RIG_MS)
+#define LAST_MESSAGE "message-10-"
+#define STEP         (25 * RIG_MS)
 
 struct run {
     struct cluster_rig rig;
     struct event_site site;
     unsigned replicas; /* before the change */
+    bool has_copy;     /* a restored volume has the last message */
 };
 
 static unsigned below(struct run *r, unsigned n)
@@ -58,8 +60,10 @@ static void restart_all(struct run *r, bool restores)
     unsigned first = below(r, SERVERS);
     for (unsigned i = 0; i < SERVERS; i++) {
         rig_kill(&r->rig, i);
-        if (restores)
-            volume_snapshot_restore(r->rig.servers[i]);
+        if (!restores)
+            continue;
+        volume_snapshot_restore(r->rig.servers[i]);
+        r->has_copy |= volume_has(r->rig.servers[i], "/data", LAST_MESSAGE);
     }
     for (unsigned i = 0; i < SERVERS; i++) {
         if (i == SERVERS - 1)
@@ -95,6 +99,16 @@ static bool await_settled(struct run *r, bool *asks)
     return false;
 }
 
+/* The known limit of a stream that had one replica. The rig's last reply must be the stream's info. */
+static bool is_reported_loss(struct run *r)
+{
+    bool is_set_aside = false;
+    for (unsigned i = 0; i < SERVERS; i++)
+        is_set_aside |= volume_has(r->rig.servers[i], "/data/jetstream/A/set-aside", LAST_MESSAGE);
+    return r->replicas == 1 && strstr(r->rig.reply, "\"lost\":{\"msgs\":[1,2,3,4,5,6,7,8,9,10]") != NULL &&
+           is_set_aside == r->has_copy;
+}
+
 static const char *play(struct run *r)
 {
     struct cluster_rig *rig = &r->rig;
@@ -105,7 +119,7 @@ static const char *play(struct run *r)
     restart_all(r, true);
     if (await_settled(r, &asks)) {
         if (!rig_expect(rig, 0, "$JS.API.STREAM.INFO.S", "", text_of("\"messages\":%d,", MESSAGES)))
-            return "messages are missing";
+            return is_reported_loss(r) ? NULL : "messages are missing";
         if (!rig_await(rig, 0, "$JS.API.CONSUMER.INFO.S.C", "", "\"num_pending\""))
             return "the consumer has no leader";
         if (r->replicas > 1 && !rig_has_acked(rig, "C", ACKED))
@@ -127,6 +141,7 @@ const char *snapshot_sim(uint64_t seed, FILE *log)
     rig_open(&r.rig, seed, SERVERS, "");
     rig_site(&r.rig, &r.site, log);
     sim_server_log(r.rig.servers[0], log);
+    r.has_copy = false;
     r.replicas = 1 + (unsigned)(seed % 3);
     const char *failure = play(&r);
     rig_close(&r.rig);

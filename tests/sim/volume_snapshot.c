@@ -59,3 +59,22 @@ void volume_clone(struct sim_server *from, struct sim_server *to)
 {
     copy_tree(disk_of(from), "/data", disk_of(to), "/data");
 }
+
+bool volume_has(struct sim_server *s, const char *dir, const char *text)
+{
+    struct disk *disk = disk_of(s);
+    struct files_list list = {0};
+    bool found = false, listed = files_list_dir(disk, dir, &list) == STORE_OK;
+    for (size_t i = 0; listed && !found && i < list.count; i++) {
+        char path[DISK_PATH_MAX];
+        struct byte_buf file = {0};
+        if (!files_path(path, dir, list.names[i]))
+            continue;
+        found = list.is_dir[i] ? volume_has(s, path, text)
+                               : files_read(disk, path, UINT32_MAX, &file) == STORE_OK && file.len > 0 &&
+                                     memmem(file.ptr, file.len, text, strlen(text)) != NULL;
+        buf_free(&file);
+    }
+    files_free_list(&list);
+    return found;
+}

@@ -11,5 +11,7 @@ void volume_snapshot_take(struct sim_server *);
 void volume_snapshot_restore(struct sim_server *);
 /* Gives a server that is down a copy of another one's volume. */
 void volume_clone(struct sim_server *from, struct sim_server *to);
+/* Returns whether a file below the directory contains the text. */
+bool volume_has(struct sim_server *, const char *dir, const char *text);
 
 #endif
