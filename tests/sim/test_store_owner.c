@@ -298,6 +298,38 @@ static void a_stream_whose_name_is_taken_can_be_restored(void)
     }
 }
 
+/* The stream is set aside before the change of the key, or during it. */
+static void a_new_key_opens_what_is_set_aside(void)
+{
+    static const char both[] = "new, prev_key: old";
+    for (unsigned during = 0; during < 2; during++) {
+        open_rig("old");
+        o.configs[0].cluster = NULL;
+        start(0);
+        fill(0, "1");
+        sync_consumer();
+        operator_end(&o, 0, SIM_END_STOP);
+        o.configs[1].without_first = o.configs[2].without_first = true;
+        start(1);
+        start(2);
+        CU_ASSERT_FATAL(rig_create(&o.rig, 1, "\"num_replicas\":2"));
+        o.configs[0].cluster = "c";
+        for (unsigned i = during; i < 2; i++) {
+            o.configs[0].key = i == 0 ? "old" : both;
+            start(0);
+            CU_ASSERT(operator_await_health(&o, 0));
+            CU_ASSERT(rig_await_monitor(&o.rig, 0, "VARZ", "\"midge_set_aside_items\":1,"));
+            operator_end(&o, 0, SIM_END_STOP);
+        }
+        demand(1, DELETE, "", "not found");
+        o.configs[0].key = "new";
+        CU_ASSERT_FATAL(operator_change(&o, 0, operator_restore_all, NULL, 0));
+        start(0);
+        demand_content(1);
+        rig_close(&o.rig);
+    }
+}
+
 static bool set_aside_and_restore(struct store_change *c, const void *arg)
 {
     char id[SET_ASIDE_ID_MAX];
@@ -624,6 +656,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(an_encrypted_stream_moves_although_the_power_fails),
     UNIT_TEST(a_former_member_that_rejoins_sets_its_copy_aside),
     UNIT_TEST(a_stream_whose_name_is_taken_can_be_restored),
+    UNIT_TEST(a_new_key_opens_what_is_set_aside),
     UNIT_TEST(a_restored_stream_that_does_not_open_is_not_deleted),
     UNIT_TEST(no_former_replica_is_adopted),
     UNIT_TEST(the_only_copy_on_a_removed_server_is_set_aside),

@@ -1,7 +1,7 @@
 #include "jetstream/directory/changes.h"
 
 #include "jetstream/directory/adopt_list.h"
-#include "store/notes_reseal.h"
+#include "jetstream/directory/reseal.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -188,74 +188,6 @@ bool change_to_single(struct store_change *c)
 
 /* ---- another account ---- */
 
-/* The account's name is part of the key that seals a key file. The nonce stays, because a block's cipher uses
- * it. A file that the old account's key does not open was sealed with the new key by an earlier run, or is
- * damaged. */
-static enum store_rc reseal(const struct pass *p, const char *dir, const char *file, const char *context)
-{
-    const struct store_root *r = p->change->root;
-    char path[DISK_PATH_MAX];
-    uint8_t kek[32], sealed[CRYPT_KEY_FILE_MAX];
-    struct store_keys keys = r->keys;
-    struct byte_buf bytes = {0};
-    struct crypt_key key;
-    bool foreign;
-    keys.info = p->from;
-    enum store_rc rc =
-        files_path(path, dir, file) ? files_read(r->disk, path, CRYPT_KEY_FILE_MAX, &bytes) : STORE_INVALID;
-    if (rc == STORE_OK &&
-        keyring_open(&keys, slice_str(context), buf_view(&bytes), &key, &foreign) == STORE_OK) {
-        crypt_kek(keys.key, p->to, slice_str(context), kek);
-        rc = crypt_key_seal(&key, kek, sealed)
-                 ? files_write(r->disk, path, slice_make(sealed, crypt_key_file_size(key.cipher)), dir)
-                 : STORE_NO_MEMORY;
-        crypt_forget(&key);
-        explicit_bzero(kek, sizeof kek);
-    }
-    buf_free(&bytes);
-    return files_trouble(rc) ? rc : STORE_OK;
-}
-
-/* Seals the keys of the blocks in `dir`/msgs, or of the consumers in `dir`/obs. */
-static enum store_rc reseal_below(const struct pass *p, const char *dir, const char *child, slice stream)
-{
-    char parent[DISK_PATH_MAX], path[DISK_PATH_MAX], context[2 * JS_NAME_MAX + 2];
-    struct files_list list = {0};
-    enum store_rc rc =
-        files_path(parent, dir, child) ? files_list_dir(p->change->root->disk, parent, &list) : STORE_INVALID;
-    for (size_t i = 0; rc == STORE_OK && i < list.count; i++) {
-        const char *name = list.names[i];
-        char *end;
-        unsigned long block = strtoul(name, &end, 10);
-        if (list.is_dir[i] && files_path(path, parent, name)) {
-            snprintf(context, sizeof context, "%.*s.%s", ROOT_TEXT(stream), name);
-            rc = reseal(p, path, "meta.key", context);
-        } else if (strncmp(end, ".key", 4) == 0) {
-            snprintf(context, sizeof context, "%.*s:%lu", ROOT_TEXT(stream), block);
-            rc = reseal(p, parent, name, context);
-        }
-    }
-    files_free_list(&list);
-    return rc == STORE_NOT_FOUND ? STORE_OK : rc;
-}
-
-/* The stream's own key goes first. A server then does not open the stream until the move is complete. */
-static enum store_rc reseal_stream(const struct pass *p, const char *dir, slice stream)
-{
-    char context[JS_NAME_MAX + 1];
-    if (p->change->root->keys.key.len == 0)
-        return STORE_OK;
-    snprintf(context, sizeof context, "%.*s", ROOT_TEXT(stream));
-    enum store_rc rc = reseal(p, dir, "meta.key", context);
-    if (rc == STORE_OK)
-        rc = reseal_below(p, dir, "msgs", stream);
-    struct store_keys keys = p->change->root->keys;
-    keys.info = p->from;
-    if (rc == STORE_OK)
-        rc = store_notes_reseal(p->change->root->disk, dir, &keys, p->to);
-    return rc == STORE_OK ? reseal_below(p, dir, "obs", stream) : rc;
-}
-
 /* Returns whether an interrupted move has sealed the stream's key for the new account. */
 static bool is_half_moved(const struct pass *p, const char *dir, slice stream)
 {
@@ -294,7 +226,7 @@ static bool move_stream(struct pass *p, slice stream)
     return (replicas == 0 ||
             (check(c, root_replay_stream(r, &name)) &&
              check(c, root_make_only_copy(r, &name, c->found.owner.member ? c->now : STORE_TIME_NONE)))) &&
-           check(c, list_for_adoption(c, r, &name, p->to)) && check(c, reseal_stream(p, from, stream)) &&
+           check(c, list_for_adoption(c, r, &name, p->to)) && check(c, reseal_stream(r, &name, p->to)) &&
            check(c, root_move(r, from, to));
 }
 
@@ -365,6 +297,7 @@ bool change_restore(struct store_change *c, const struct set_aside_item *item)
     /* The meta group's log may hold a delete of the stream with its old creation time. */
     return (replicas == 0 ||
             check(c, root_make_only_copy(&inner, &name, c->found.owner.member ? c->now : STORE_TIME_NONE))) &&
+           check(c, reseal_item(c->root, item)) &&
            check(c, list_for_adoption(c, &inner, &name, name.account)) &&
            check(c, root_move(c->root, from, to)) && check(c, set_aside_discard(c->root, item));
 }

@@ -1,6 +1,7 @@
 #include "jetstream/node/replica/replica.h"
 
 #include "base/sync_exemption.h"
+#include "jetstream/directory/reseal.h"
 
 static const struct {
     const char *word, *text;
@@ -52,7 +53,10 @@ static enum store_rc keep(struct js_node *n, const struct js_removal *r, const c
         return rc;
     js_set_aside_changed(n);
     if (rc == STORE_OK) {
+        const struct set_aside_item item = {
+            .id = slice_str(id), .account = r->name.account, .stream = r->name.stream};
         log_set_aside(n, r, id);
+        reseal_item_or_log(&n->root, &item, n->options.log);
         return rc;
     }
     if ((size_t)snprintf(beside, sizeof beside, "%s" JS_REMOVAL_KEPT "%lld", path, (long long)now) >=

@@ -1,3 +1,4 @@
+#include "jetstream/directory/reseal.h"
 #include "jetstream/node/clustered/clustered.h"
 
 #define LOOK_EVERY (10 * NS_PER_SECOND)
@@ -115,6 +116,8 @@ bool js_set_aside_open(struct js_node *n)
     w->relist.fn = run_relist;
     w->node = n;
     list_items(w);
+    for (size_t i = 0; i < w->list.count; i++)
+        reseal_item_or_log(&n->root, &w->list.items[i], n->options.log);
     log_totals(w);
     return true;
 }
