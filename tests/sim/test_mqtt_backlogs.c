@@ -689,6 +689,20 @@ static void a_reader_that_is_only_briefly_behind_loses_nothing_in_a_full_store(v
     }
 }
 
+/* The absent session has only messages that the reader holds too. */
+static void an_absent_session_drops_nothing_in_vain(void)
+{
+    for (unsigned kind = 0; kind < 4; kind++) {
+        struct sim_client *c = start_holder(kind % 2, "", "1M"), *publisher = log_in(0, 'p', false);
+        unsigned read = kind / 2;
+        trickle(publisher, 80, c, read, 5);
+        subscribe_and_leave(0, 'o', SUBSCRIBE_T);
+        trickle(publisher, 10, c, read, 10);
+        CU_ASSERT_FALSE(has_logged("has dropped"));
+        end();
+    }
+}
+
 static void a_slow_reader_keeps_to_the_limit(void)
 {
     for (unsigned kind = 0; kind < 3; kind++) {
@@ -807,6 +821,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_crash_during_an_unsubscribe_leaves_no_consumer),
     UNIT_TEST(a_slow_reader_gives_way_in_a_store_that_is_nearly_full),
     UNIT_TEST(a_reader_that_is_only_briefly_behind_loses_nothing_in_a_full_store),
+    UNIT_TEST(an_absent_session_drops_nothing_in_vain),
     UNIT_TEST(a_slow_reader_keeps_to_the_limit),
     UNIT_TEST(a_reader_that_has_just_caught_up_gets_all_of_a_burst),
     UNIT_TEST(a_group_with_a_steady_backlog_below_the_limit_drops_nothing),

@@ -206,6 +206,12 @@ static uint64_t negligible(struct queues_room room)
     return room.is_disk && room.limit / NEGLIGIBLE < DISK_GAIN_MIN ? DISK_GAIN_MIN : room.limit / NEGLIGIBLE;
 }
 
+bool queues_need_room_soon(const struct queues *t)
+{
+    const struct queues_room room = t->sink.room(t->sink.ctx);
+    return room.free < room.limit / NEARLY_FULL * 2;
+}
+
 bool queues_admit(const struct queues *t)
 {
     const struct queues_room room = t->sink.room(t->sink.ctx);
@@ -227,6 +233,22 @@ static uint64_t all_above(const struct queues *t, uint64_t level)
         sum += above(t, q, level);
     }
     return sum;
+}
+
+/* Returns the bytes of the queues that give way. That is 0 while a larger one that is spared holds most of
+ * the stream: the others probably share its messages, so they would drop them in vain. */
+static uint64_t yielding_bytes(const struct queues *t)
+{
+    uint64_t sum = 0, largest = 0, largest_spared = 0;
+    EACH_QUEUE(t, q)
+    {
+        uint64_t bytes = above(t, q, 0);
+        sum += bytes;
+        largest = bytes > largest ? bytes : largest;
+        if (!gives_way(t, q) && queue_bytes(q) > largest_spared)
+            largest_spared = queue_bytes(q);
+    }
+    return largest_spared > largest && largest_spared > stream_bytes(t) / 2 ? 0 : sum;
 }
 
 /* Cuts the largest queues to one level, to free about `to_free` bytes. `sharing` is the average number of
@@ -301,7 +323,7 @@ void queues_relieve(struct queues *t)
         r->allowance = allowance;
     if (bytes <= r->allowance || t->term.count + t->term.groups == 0)
         return;
-    uint64_t held = all_above(t, 0);
+    uint64_t held = yielding_bytes(t);
     if (held <= (allowance == here ? negligible(room) : smallest.limit / NEGLIGIBLE)) {
         r->next_at = t->now + VAIN_PAUSE;
         return;
@@ -325,5 +347,5 @@ bool queues_make_room(struct queues *t, uint64_t bytes)
     bool relieves = room.free < room.limit / NEARLY_FULL && room.free < stream_bytes(t);
     bool is_counted = t->term.indexed >= stream_last_proposed(t->stream);
     return !is_counted || t->term.relief.dropping || t->now < t->term.relief.measure_at ||
-           (relieves && all_above(t, 0) > negligible(room));
+           (relieves && yielding_bytes(t) > negligible(room));
 }

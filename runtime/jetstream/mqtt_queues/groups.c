@@ -109,7 +109,8 @@ static void note_deliveries(const struct queues *t, struct queue *q, const struc
     g->deliveries = c->deliveries;
 }
 
-/* A consumer that stands still may just have no messages, so without limits it is left alone longer. */
+/* A consumer that stands still may just have no messages, so it is left alone longer unless a limit or a full
+ * store needs its size. */
 void queue_follow_group(struct queues *t, struct queue *q)
 {
     struct queue_group *g = q->group;
@@ -122,8 +123,9 @@ void queue_follow_group(struct queues *t, struct queue *q)
     }
     note_deliveries(t, q, &c);
     bool is_slow = g->moved_at > g->level_at;
-    bool counts =
-        t->now - g->level_at >= (is_slow || queues_are_limited(t) ? QUEUES_TICK : QUEUES_STUCK_AFTER);
+    int64_t since = t->now - g->level_at;
+    bool counts = since >= QUEUES_STUCK_AFTER ||
+                  (since >= QUEUES_TICK && (is_slow || queues_are_limited(t) || queues_need_room_soon(t)));
     if (counts != (q->filter_count > 0))
         set_counting(t, q, &c, counts);
     queue_watch(t, q);

@@ -311,6 +311,8 @@ void queue_note_drop(struct queues *, struct queue *);
 bool queue_log_drops(struct queues *, struct queue *);
 /* Shortens the largest offline or slow queues while the store is nearly full. */
 void queues_relieve(struct queues *);
+/* Returns whether the store is, or is about to be, nearly full. */
+bool queues_need_room_soon(const struct queues *);
 /* Returns whether the store lacks the room for so many bytes, and offline queues are about to give way. */
 bool queues_make_room(struct queues *, uint64_t bytes);
 
