@@ -197,16 +197,20 @@ bool replica_repair_before(struct replica_repair *r)
     return repair_holds_log(r->engine);
 }
 
-/* Without a leader any whole replica that has the messages serves a catch-up. A damaged one serves none. */
+/* Without a leader any whole replica that has the messages serves a catch-up. A damaged one serves none. A
+ * replica that is catching up does not campaign, and so remembers a leader that has left the group. */
 static bool nobody_can_serve(const struct replica_repair *r, const struct repair_view *v)
 {
     struct repair_status s;
+    bool has_leader = false;
+    for (size_t i = 0; i < v->member_count; i++)
+        has_leader |= v->members[i] == v->leader;
     repair_status(r->engine, v->now, &s);
     for (size_t i = 0; i < s.damaged_peer_count; i++) {
-        if (v->leader == 0 || v->leader == s.damaged_peers[i])
+        if (!has_leader || v->leader == s.damaged_peers[i])
             return true;
     }
-    return v->leader == 0 && v->offline == 0;
+    return !has_leader && v->offline == 0;
 }
 
 /* Hands the rest of such a catch-up to the repair, which damaged replicas serve too. The messages are then on
