@@ -25,6 +25,16 @@ static void look_for_step(struct mqtt_host *h, bool is_first)
             (long long)((step + MQTT_SECOND / 2) / MQTT_SECOND));
 }
 
+bool mqtt_clock_check(struct mqtt_host *h)
+{
+    const struct mqtt_settings settings = mqtt_settings_now(h);
+    int64_t ahead;
+    bool is_known = settings.cluster_time(settings.cluster_ctx, &ahead);
+    if (is_known)
+        h->clock.ahead = ahead;
+    return is_known;
+}
+
 static void on_tick(void *ctx);
 
 static void await_tick(struct mqtt_host *h)
@@ -41,6 +51,7 @@ static void on_tick(void *ctx)
         h->clock.late_at = loop_of(h)->now;
     await_tick(h);
     look_for_step(h, false);
+    mqtt_clock_check(h);
 }
 
 void mqtt_clock_start(struct mqtt_host *h)

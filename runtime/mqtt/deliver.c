@@ -24,7 +24,7 @@ static size_t put_length(uint8_t *out, size_t n)
 
 static int64_t now_ms(const struct client *c)
 {
-    return env_wall_ns(c->host->env) / 1000000;
+    return mqtt_wall_ns(mqtt_of(c)->host) / 1000000;
 }
 
 /* What stands in a PUBLISH of MQTT 5, without its alias. */

@@ -124,6 +124,8 @@ static void on_written(void *ctx, const struct mqtt_message *m, const struct mqt
     if (w->node != NULL)
         mqtt_retained_stored(w->session->account->retained, w->node,
                              answer->outcome == MQTT_DONE ? answer->seq : 0);
+    if (w->node != NULL && slice_eq_str(answer->error.description, MQTT_NO_RESPONDERS))
+        mqtt_account_recheck(w->session->account); /* The next login creates a deleted stream again. */
     if (answer->outcome != MQTT_DONE)
         log_failure(w->session, m->subject, &answer->error);
     if (w->ack != NULL)

@@ -33,10 +33,12 @@ static bool take_will(struct client *c, const struct codec_mqtt_connect *p)
         mqtt_free_will(c);
         return true;
     }
-    if (m->will == NULL || m->will->subject.len == 0) {
+    if (m->will == NULL || m->will->subject.len == 0 || !mqtt_will_fits_link(m->host, m->will)) {
         if (m->will != NULL && mqtt_is_v5(c))
             mqtt_send_connack(c, false, MQTT_BAD_TOPIC);
-        mqtt_fail(c, m->will == NULL ? "out of memory" : "character not supported for MQTT topics");
+        mqtt_fail(c, m->will == NULL             ? "out of memory"
+                     : m->will->subject.len == 0 ? "character not supported for MQTT topics"
+                                                 : MQTT_TOPIC_TOO_LONG);
         mqtt_free_will(c);
         return false;
     }
@@ -208,7 +210,7 @@ static void convert(struct mqtt_session *s)
 static void save_record(struct mqtt_session *s)
 {
     const struct mqtt *m = mqtt_of(s->client);
-    int64_t now = env_wall_ns(s->loop->env);
+    int64_t now = mqtt_wall_ns(m->host);
     s->arms_will = mqtt_will_arms(s->client);
     s->lifecycle = (struct mqtt_lifecycle){
         .has_will = s->arms_will,
@@ -227,9 +229,10 @@ static void save_record(struct mqtt_session *s)
 
 static bool is_over(const struct mqtt_session *s)
 {
-    int64_t now = env_wall_ns(s->loop->env);
+    bool knows_time = mqtt_clock_check(s->account->host);
+    int64_t now = mqtt_wall_ns(s->account->host);
     return mqtt_of(s->client)->clean || s->lifecycle.clean ||
-           (mqtt_session_expiry(s) > 0 &&
+           (knows_time && mqtt_session_expiry(s) > 0 &&
             now - mqtt_disconnect_time(&s->lifecycle, s->account->host, now) >= mqtt_session_expiry(s));
 }
 

@@ -35,6 +35,9 @@ struct mqtt_settings {
     /* [any loop] Returns how many servers of this cluster run JetStream. Returns 0 if this server does not,
      * or if `domain` names another one than its own. */
     unsigned (*cluster_size)(const void *cluster_ctx, slice domain);
+    /* [any loop] Returns whether the cluster's servers agree on the time, and sets how far this server's wall
+     * clock is ahead of it. Without clustered JetStream, that clock counts as right. */
+    bool (*cluster_time)(const void *cluster_ctx, int64_t *ahead);
     const void *cluster_ctx;
     bool limits_queues; /* max_queued_messages or max_queued_bytes is set */
     bool consumers_in_memory;

@@ -403,14 +403,16 @@ struct mqtt_host {
     bool alone;         /* no other server can have sessions in the same streams */
     atomic_bool ending; /* the server is shutting down: no session is opened for a client */
     atomic_uint open_sessions;
-    struct net_timer discovery; /* [first loop] */
-    size_t discovered;          /* the index of the next account that it looks at */
-    struct mqtt_waiter prepare; /* of mqtt_host_prepare */
+    atomic_size_t retained_bytes; /* of the payloads in the indexes of all accounts */
+    struct net_timer discovery;   /* [first loop] */
+    size_t discovered;            /* the index of the next account that it looks at */
+    struct mqtt_waiter prepare;   /* of mqtt_host_prepare */
     struct mqtt_clock {
         struct net_timer timer;
         int64_t offset; /* of the wall clock from the monotonic one at the last tick, at most */
         /* When the next tick counts as late, or 0; and when one last was. */
         _Atomic int64_t late_from, late_at;
+        _Atomic int64_t ahead;  /* of the wall clock from the cluster's time, when that was last known */
     } clock;                    /* clock.h */
     atomic_bool has_progressed; /* JetStream has served a closing session since the last poll of `end` */
     struct mqtt_ending {
@@ -427,12 +429,27 @@ static inline bool mqtt_uses_queues(const struct mqtt_account *a)
 {
     return !a->host->uses_consumers && mqtt_link_is_known(a);
 }
+/* [any] Returns the Unix time in ns by which sessions, wills and messages expire. In a cluster that is the
+ * time of most servers, so that one wrong clock ends nothing. */
+static inline int64_t mqtt_wall_ns(const struct mqtt_host *h)
+{
+    return env_wall_ns(h->clients->env) - atomic_load_explicit(&h->clock.ahead, memory_order_relaxed);
+}
+/* [any] Compares the clocks for mqtt_wall_ns. Returns false if no majority agrees on the time, as just after
+ * a start. No session or retained value may be deleted for its age then. */
+bool mqtt_clock_check(struct mqtt_host *h);
 /* [any] Limits the expiry interval that a client has requested by session_expiry. 0 means never. */
 static inline int64_t mqtt_expiry_in_force(const struct mqtt_host *h, int64_t requested)
 {
     int64_t most = atomic_load_explicit(&h->session_expiry, memory_order_relaxed);
     return most > 0 && (requested == 0 || requested > most) ? most : requested;
 }
+struct mqtt_will;
+#define MQTT_TOPIC_TOO_LONG "the topic and response topic are too long to pass between servers"
+/* [any] Return whether a message fits into a control line between servers. A longer line closes the route or
+ * leaf link for all its users. On a server that is alone, every message fits. */
+bool mqtt_fits_link(const struct mqtt_host *h, slice subject, slice reply);
+bool mqtt_will_fits_link(const struct mqtt_host *h, const struct mqtt_will *w);
 /* [any] Returns a copy of the current settings. Takes the host's lock. */
 struct mqtt_settings mqtt_settings_now(struct mqtt_host *h);
 /* [any] Writes the NUL-terminated hash by which subjects name a client id or a server. */
@@ -510,6 +527,8 @@ struct mqtt {
     /* When this publisher began to wait for such a SUBSCRIBE (0: it is not waiting), and when it may wait
      * again. */
     int64_t waits_since, may_wait_at;
+    /* When its last wait for a flush began, and when it will have run for as long as it has waited. */
+    int64_t flush_began, flushes_repaid_at;
     uint8_t *staged;   /* a bit for each QoS 2 packet id that was staged and not released; NULL: none yet */
     bool bridge;       /* a mosquitto bridge: all its filters are "no local" and "retain as published" */
     bool flushing;     /* parked by mqtt_wait_for_stored */

@@ -2,6 +2,7 @@
 #include "mqtt/session_private.h"
 
 #include "base/list.h"
+#include <midge/fabric.h>
 #include <midge/headers.h>
 #include <midge/json.h>
 #include <stdio.h>
@@ -516,6 +517,12 @@ static bool fits(struct client *c, const struct codec_mqtt_publish *p, slice sai
     return false;
 }
 
+bool mqtt_fits_link(const struct mqtt_host *h, slice subject, slice reply)
+{
+    enum { LINE_REST = 4096 }; /* for the account, prefixes, and the subjects of a delivery */
+    return h->alone || subject.len + reply.len <= CODEC_FABRIC_LINE_LIMIT - LINE_REST;
+}
+
 /* The topic, which an alias may stand for. Empty: it was refused. */
 static slice topic_of(struct client *c, const struct codec_mqtt_publish *p)
 {
@@ -556,7 +563,7 @@ static void take_publish(struct client *c, const struct codec_mqtt_publish *p, s
         return;
     struct codec_out lines = {.grow = delivery_text_grow}, reply = {.grow = delivery_text_grow};
     if (p->properties.len > 0)
-        mqtt_properties_read(p->properties, env_wall_ns(c->host->env) / 1000000, &lines, &reply);
+        mqtt_properties_read(p->properties, mqtt_wall_ns(mqtt_of(c)->host) / 1000000, &lines, &reply);
     const struct mqtt_publication pub = {.subject = subject,
                                          .payload = p->payload,
                                          .qos = p->qos,
@@ -567,6 +574,8 @@ static void take_publish(struct client *c, const struct codec_mqtt_publish *p, s
     struct mqtt_ack *a = p->qos == 1 ? add_ack(c, CODEC_MQTT_PUBACK, p->packet_id) : NULL;
     if (!codec_out_ok(&lines) || !codec_out_ok(&reply))
         mqtt_fail(c, "out of memory");
+    else if (!mqtt_fits_link(mqtt_of(c)->host, subject, pub.reply))
+        mqtt_fail_for(c, MQTT_BAD_TOPIC, MQTT_TOPIC_TOO_LONG);
     else if (p->qos == 2)
         stage(c, p, said, subject, pub.lines, pub.reply);
     else if (p->qos == 0 || a != NULL)

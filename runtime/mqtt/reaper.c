@@ -73,7 +73,7 @@ struct mqtt_reaper {
 
 static int64_t wall_now(const struct mqtt_reaper *r)
 {
-    return env_wall_ns(r->loop->env);
+    return mqtt_wall_ns(r->account->host);
 }
 
 #define NEVER INT64_MAX
@@ -192,7 +192,9 @@ static int64_t due_in(struct mqtt_reaper *r, const struct mqtt_lifecycle *lifecy
                                                                                  : NEVER;
     int64_t at = expiry > 0 ? lifecycle->left + expiry : NEVER;
     at = lifecycle->will_due != 0 && lifecycle->will_due < at ? lifecycle->will_due : at;
-    return lifecycle->clean || converts ? 0 : at == NEVER ? NEVER : at - wall_now(r);
+    if (lifecycle->clean || converts)
+        return 0;
+    return at == NEVER ? NEVER : mqtt_clock_check(r->account->host) ? at - wall_now(r) : 5 * RETRY;
 }
 
 /* The save has made the will this server's. A full store does not delay one that was its own already. */
@@ -241,13 +243,14 @@ static void reap(struct watch *w, slice id, enum mqtt_form form, const struct mq
         return;
     }
     struct mqtt_lifecycle *life = &s->lifecycle;
+    bool knows_time = mqtt_clock_check(r->account->host);
     int64_t now = wall_now(r), expiry = mqtt_session_expiry(s);
     s->seq = record->seq;
     s->has_staged = true;
     life->form = form;
     life->created = life->created != 0 ? life->created : now;
     life->left = mqtt_disconnect_time(life, r->account->host, now);
-    life->clean = life->clean || (expiry > 0 && life->left + expiry <= now);
+    life->clean = life->clean || (knows_time && expiry > 0 && life->left + expiry <= now);
     choose_will(w, s, now);
     if (!life->clean && !mqtt_form_is_wanted(r->account, life->form))
         s->abandoned = !mqtt_session_prepare(s);
@@ -500,7 +503,8 @@ static void on_tick(void *ctx)
     start_scan(r);
     sweep_if_due(r);
     probe_peers(r);
-    mqtt_retained_expire(r->account, r->loop);
+    if (mqtt_clock_check(r->account->host))
+        mqtt_retained_expire(r->account, r->loop);
     if (!mqtt_sync_needs_markers(r->account->sync))
         mqtt_retained_delete_markers(r->account, r->loop);
     net_arm(r->loop, &r->tick, r->loop->now + TICK, on_tick, r);
@@ -570,7 +574,7 @@ void mqtt_reaper_keep_will(struct mqtt_session *s)
 {
     struct mqtt_reaper *r = s->account->reaper;
     const struct mqtt_lifecycle *life = &s->lifecycle;
-    int64_t delay = life->will_due == 0 ? 0 : life->will_due - env_wall_ns(s->loop->env);
+    int64_t delay = life->will_due == 0 ? 0 : life->will_due - mqtt_wall_ns(s->account->host);
     const struct note n = {.delay = s->abandoned ? RETRY / 2 : 0,
                            .will = {life->connected, s->will, s->loop->now + delay, life->has_will}};
     if (s->will == NULL && !(s->abandoned && life->has_will))

@@ -681,7 +681,7 @@ int64_t mqtt_disconnect_time(const struct mqtt_lifecycle *lifecycle, const struc
 {
     if (lifecycle->left != 0)
         return lifecycle->left;
-    bool crashed_here =
-        (h->alone || strcmp(lifecycle->origin, h->node) == 0) && lifecycle->connected < h->start;
-    return crashed_here ? h->start : now;
+    int64_t start = h->start - h->clock.ahead;
+    bool crashed_here = (h->alone || strcmp(lifecycle->origin, h->node) == 0) && lifecycle->connected < start;
+    return crashed_here && start < now ? start : now;
 }

@@ -94,6 +94,8 @@ static void run_arrival(struct net_task *task, struct net_loop *l)
         end_arrival(a);
         return;
     }
+    if (mqtt_has_expired(a->message->hdr, mqtt_wall_ns(r->session->account->host) / 1000000))
+        warn(r, "a message has expired on its way; compare the clocks of the servers");
     queue_numbers_note(&r->numbers, &a->order);
     QUEUE_APPEND(r, a, next);
     write_waiting(r);

@@ -1,5 +1,6 @@
 #include "mqtt/retained.h"
 
+#include "base/memory_budget.h"
 #include "mqtt/retained_tree.h"
 #include "mqtt/sync.h"
 #include "delivery/withheld.h"
@@ -58,6 +59,7 @@ static void set_message(struct mqtt_retained *r, struct mqtt_node *n, struct mqt
         uint64_t seq = n->message->seq;
         n->message->replaced = m == NULL || seq == 0 || m->seq != seq; /* else it was only reloaded */
         r->bytes -= mqtt_message_size(n->message);
+        r->account->host->retained_bytes -= n->message->payload.len;
         r->count--;
         mqtt_message_drop(n->message);
     }
@@ -65,17 +67,29 @@ static void set_message(struct mqtt_retained *r, struct mqtt_node *n, struct mqt
     if (m == NULL)
         return;
     r->bytes += mqtt_message_size(m);
+    r->account->host->retained_bytes += m->payload.len;
     r->count++;
     int64_t expiry = mqtt_expiry_of(m->hdr);
     if (expiry != 0 && (r->first_expiry == 0 || expiry < r->first_expiry))
         r->first_expiry = expiry;
 }
 
+/* The payloads of all accounts share a quarter of the memory limit. Dropping a small one would save little.
+ */
+static bool has_room(const struct mqtt_retained *r, const struct mqtt_message *m)
+{
+    enum { SMALL_PAYLOAD = 256 };
+    const struct mqtt_host *h = r->account->host;
+    return r->bytes <= CACHE_MAX &&
+           (m->payload.len <= SMALL_PAYLOAD ||
+            (int64_t)h->retained_bytes <= memory_budget_share(h->clients->env->memory, 4, INT64_MAX));
+}
+
 /* Drops the payload of a stored message when the cache is full. Takes the reference. */
 static struct mqtt_message *within_cache(const struct mqtt_retained *r, struct mqtt_message *m)
 {
     struct mqtt_message *small =
-        m == NULL || r->bytes <= CACHE_MAX ? NULL : mqtt_message_new(m->subject, m->hdr, SLICE_EMPTY, m->qos);
+        m == NULL || has_room(r, m) ? NULL : mqtt_message_new(m->subject, m->hdr, SLICE_EMPTY, m->qos);
     if (small == NULL)
         return m;
     small->partial = true;
@@ -98,7 +112,7 @@ static void apply(struct mqtt_retained *r, struct mqtt_node *n, uint64_t seq, st
         mqtt_message_drop(m);
         return;
     }
-    if (m != NULL && n->message != NULL && n->message->seq == seq && r->bytes <= CACHE_MAX &&
+    if (m != NULL && n->message != NULL && n->message->seq == seq && has_room(r, m) &&
         slice_eq(n->message->payload, m->payload))
         mqtt_message_drop(m); /* sessions hold the present copy, and must see when it is replaced */
     else
@@ -224,7 +238,7 @@ void mqtt_retained_expire(struct mqtt_account *a, struct net_loop *l)
 {
     struct mqtt_retained *r = a->retained;
     struct mqtt_matches removed = {.count = 0};
-    int64_t now_ms = env_wall_ns(l->env) / 1000000;
+    int64_t now_ms = mqtt_wall_ns(a->host) / 1000000;
     pthread_mutex_lock(&r->lock);
     if (r->first_expiry != 0 && r->first_expiry <= now_ms) {
         remove_if(r, has_expired, &now_ms, &removed);

@@ -4,8 +4,9 @@
  * clients' publishes ahead of that, so that a SUBSCRIBE sees what was published before it on the same server.
  * Unless the server is alone, each SUBSCRIBE also waits until the index has reached the stream's present end.
  *
- * Limits: payloads of up to 128 MiB in all are kept. Beyond that a message is `partial`. With leaf
- * connections the index remembers at least the last 32,768 removals, as messages without a payload. */
+ * Limits: an index keeps payloads of up to 128 MiB, and all indexes a quarter of the memory limit. Beyond
+ * that a message is `partial`. With leaf connections the index remembers at least the last 32,768 removals,
+ * as messages without a payload. */
 #ifndef MQTT_RETAINED_H
 #define MQTT_RETAINED_H
 

@@ -303,7 +303,7 @@ static bool is_wanted(struct mqtt_session *s, struct mqtt_entry *e)
 {
     const struct mqtt_message *m = e->message;
     slice publisher;
-    if (!mqtt_has_topic(m->subject) || mqtt_has_expired(m->hdr, env_wall_ns(s->loop->env) / 1000000))
+    if (!mqtt_has_topic(m->subject) || mqtt_has_expired(m->hdr, mqtt_wall_ns(s->account->host) / 1000000))
         return false;
     if (e->retained) /* the client has got the newer message live, perhaps ahead of this queue */
         return !m->replaced;

@@ -387,7 +387,7 @@ void mqtt_session_empty(struct mqtt_session *s)
 static void end_close(struct mqtt_session *s)
 {
     struct mqtt_reaper *reaper = s->account->reaper;
-    int64_t expiry = mqtt_session_expiry(s), now = env_wall_ns(s->loop->env);
+    int64_t expiry = mqtt_session_expiry(s), now = mqtt_wall_ns(s->account->host);
     bool in_doubt = s->abandoned ? s->lifecycle.clean || expiry > 0 || s->client == NULL
                                  : !s->bound && s->client != NULL && s->claimed;
     if (in_doubt || (s->active && !mqtt_form_is_wanted(s->account, mqtt_session_form(s))))
@@ -423,7 +423,7 @@ static void begin_close(struct mqtt_session *s)
     if (s->bound && !s->abandoned && s->lifecycle.clean)
         mqtt_session_empty(s);
     else if (s->lifecycle.left == 0)
-        s->lifecycle.left = env_wall_ns(s->loop->env);
+        s->lifecycle.left = mqtt_wall_ns(s->account->host);
     mqtt_writes_await(s);
     set_next(s, end_record);
 }

@@ -4,7 +4,11 @@
  * A filter of QoS 1 or 2 misses stored messages until its queue or consumer has it. The standard allows that
  * before SUBACK, but programs that subscribe on one connection and publish on another rely on the order. A
  * publisher on the same server therefore waits for that: for a second at most, and for a fifth of its time at
- * most. */
+ * most.
+ *
+ * The wait of QoS 0 stops the reading for a round trip to the store. A publisher that mixes QoS 0 and 1
+ * faster than that would fall behind without end, so beyond a second it waits for half of its time at most.
+ */
 #include "mqtt/session_private.h"
 
 #include <stdlib.h>
@@ -81,20 +85,29 @@ static void end_wait(struct client *c)
         net_conn_resume(&c->conn);
 }
 
-static void on_waited(void *ctx, const struct mqtt_reply *reply)
-{
-    struct client *c = ctx;
-    (void)reply;
-    end_wait(c);
-    net_conn_unhold(&c->conn);
-}
-
 /* Returns for how long stored messages have waited for a retry, or 0 if they do not or QoS 0 has waited
  * enough. */
 static int64_t retry_wait(const struct mqtt *m)
 {
     int64_t stall = m->session != NULL ? mqtt_writes_stall(m->session) : 0;
     return stall < MQTT_BRIEFLY ? stall : 0;
+}
+
+/* A wait is repaid by as much time without one. A retry or one long wait means a fault and not a fast
+ * publisher, so the first does not count and the second only in part. */
+static void on_waited(void *ctx, const struct mqtt_reply *reply)
+{
+    struct client *c = ctx;
+    struct mqtt *m = mqtt_of(c);
+    int64_t now = c->conn.loop->now, waited = now - m->flush_began;
+    (void)reply;
+    if (retry_wait(m) == 0) {
+        waited = waited < WAIT_MAX / 2 ? waited : WAIT_MAX / 2;
+        m->flushes_repaid_at =
+            (m->flushes_repaid_at > now - waited ? m->flushes_repaid_at : now - waited) + 2 * waited;
+    }
+    end_wait(c);
+    net_conn_unhold(&c->conn);
 }
 
 /* After a failure the message goes out all the same: QoS 0 does not depend on the store. */
@@ -127,6 +140,7 @@ bool mqtt_wait_for_stored(struct client *c, const struct codec_mqtt_publish *p)
     char subject[MQTT_NAME];
     bool recent = m->stored_at != 0 && (m->acks != NULL || l->now - m->stored_at < WAIT_MAX);
     if (p->qos > 0 || m->hurried || (!recent && m->acks == NULL) || !mqtt_uses_queues(m->account) ||
+        m->flushes_repaid_at - l->now > WAIT_MAX ||
         (p->topic.len > 0 && !has_subscriber(c, p->topic, may_have_queue)))
         return false;
     const struct mqtt_request flush = {.kind = "QF",
@@ -139,6 +153,7 @@ bool mqtt_wait_for_stored(struct client *c, const struct codec_mqtt_publish *p)
             : recent && mqtt_send_request(m->account, l, &flush, on_flushed, c);
     if (!m->flushing)
         return false;
+    m->flush_began = l->now;
     net_conn_hold(&c->conn);
     net_conn_park(&c->conn);
     return true;

@@ -117,8 +117,7 @@ static void publish_as(const struct mqtt_publisher *s, const struct mqtt_will *w
         snprintf(msg_id, sizeof msg_id, "will-%s-%lld%s", s->session->hash,
                  (long long)s->session->lifecycle.connected,
                  s->session->client != NULL && !s->session->active ? "-last" : "");
-    mqtt_properties_read(w->properties, env_wall_ns(s->account->host->clients->env) / 1000000, &lines,
-                         &reply);
+    mqtt_properties_read(w->properties, mqtt_wall_ns(s->account->host) / 1000000, &lines, &reply);
     const struct mqtt_publication p = {.subject = w->subject,
                                        .payload = w->payload,
                                        .qos = w->qos,
@@ -174,6 +173,16 @@ bool mqtt_will_is_storable(const struct mqtt_host *h, const struct mqtt_will *w)
     return h == NULL ||
            (size <= STORED_WILL_MAX &&
             (h->alone || 5 * size + RECORD_BYTES <= (size_t)client_settings(h->clients)->max_payload));
+}
+
+bool mqtt_will_fits_link(const struct mqtt_host *h, const struct mqtt_will *w)
+{
+    struct codec_out lines = {.grow = delivery_text_grow}, reply = {.grow = delivery_text_grow};
+    mqtt_properties_read(w->properties, 0, &lines, &reply);
+    bool fits = codec_out_ok(&reply) && mqtt_fits_link(h, w->subject, codec_out_slice(&reply));
+    free(lines.ptr);
+    free(reply.ptr);
+    return fits;
 }
 
 bool mqtt_will_can_outlast(struct mqtt_host *h, const struct mqtt_will *w)
@@ -274,7 +283,7 @@ void mqtt_will_on_close(struct client *c, struct mqtt_session *s, enum close_rea
     s->will = w;
     m->will = NULL;
     if (w->delay > 0)
-        s->lifecycle.will_due = env_wall_ns(s->loop->env) + w->delay * MQTT_SECOND;
+        s->lifecycle.will_due = mqtt_wall_ns(s->account->host) + w->delay * MQTT_SECOND;
     else if (overtakes)
         publish_after_flush(s);
     else

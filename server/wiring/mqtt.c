@@ -2,6 +2,7 @@
 
 #include "base/errtext.h"
 #include "jetstream/node/view.h"
+#include "jetstream/raft_groups/peer_clocks.h"
 #include "net/addr.h"
 #include "net/listener.h"
 
@@ -38,6 +39,14 @@ static unsigned cluster_size(const void *ctx, slice domain)
     for (size_t i = 0; i < all->count; i++)
         size += all->list[i].jetstream && slice_eq(all->list[i].cluster, all->list[0].cluster);
     return size;
+}
+
+static bool cluster_time(const void *ctx, int64_t *ahead)
+{
+    const struct js_node *node = *((const struct mqtt_server *)ctx)->jetstream;
+    const struct js_cluster *cluster = node != NULL ? js_node_cluster(node) : NULL;
+    *ahead = 0;
+    return cluster == NULL || js_cluster_majority_time(cluster, ahead);
 }
 
 static bool default_domain(const void *ctx, slice account, slice *domain)
@@ -83,6 +92,7 @@ static struct mqtt_settings settings_of(const struct mqtt_server *s, const struc
                                            : REPLICAS_MAX,
         .least_replicas = least_replicas(o),
         .cluster_size = cluster_size,
+        .cluster_time = cluster_time,
         .cluster_ctx = s,
         .replicas_are_given = m->stream_replicas > 0,
         .domain = m->js_domain,

@@ -59,7 +59,7 @@ struct device {
     enum role role;
     unsigned server;
     uint8_t version;
-    bool reconnects, may_be_closed, greeted, subscribed;
+    bool reconnects, may_be_closed, greeted, resumed, subscribed;
     unsigned connections, acks;
     int64_t next_at; /* of its next attempt to connect, or of the next packet that a slow one handles */
     struct sim_client *conn;
@@ -217,6 +217,7 @@ static void on_event(struct fleet *f, struct device *d, const struct codec_mqtt_
 {
     if (e->type == CODEC_MQTT_CONNACK && e->connack.reason == 0) {
         d->greeted = true;
+        d->resumed = e->connack.session_present;
         for (unsigned n = f->confirmed + 1; d->role == METER && n <= f->sent; n++)
             put_reading(f, n, true);
     } else if (e->type == CODEC_MQTT_SUBACK) {
@@ -476,6 +477,64 @@ static void cross_writes(struct fleet *f)
         expect_retained(f, i, filter, first);
 }
 
+/* A device publishes to a topic of about the largest size. The server may refuse it, but the next message
+ * must reach the subscriber. */
+static void publish_long_topic(struct fleet *f)
+{
+    static uint8_t topic[UINT16_MAX], packet[UINT16_MAX + 64];
+    struct codec_mqtt_publish p = {
+        .qos = 1, .packet_id = 1, .payload = SLICE_LIT("long,"), .size = 5, .payload_complete = true};
+    memset(topic, 'l', sizeof topic);
+    topic[1] = '/';
+    p.topic =
+        slice_make(topic, sizeof topic - sched_below(f->sched, sched_chance(f->sched, 0.5) ? 200 : 8000));
+    f->retained[0] = '\0';
+    arrive(f, VISITOR, neighbour(f), SLICE_LIT("\0\3l/#\1"));
+    struct device *d = arrive(f, LOST_PUMP, f->victim, SLICE_EMPTY);
+    pass(f, SECOND);
+    const struct codec_mqtt_event e = {.type = CODEC_MQTT_PUBLISH, .version = d->version, .publish = p};
+    d->may_be_closed = true;
+    sim_client_put(d->conn, slice_make(packet, codec_mqtt_encode(&e, packet, sizeof packet)));
+    AWAIT(f, d->acks == 1 || d->conn == NULL);
+    const char *wanted = d->acks == 1 ? "long,short" : "short";
+    p.topic = SLICE_LIT("l/s");
+    p.payload = SLICE_LIT("short");
+    put_publish(arrive(f, LOST_PUMP, f->victim, SLICE_EMPTY), p);
+    AWAIT(f, strcmp(f->retained, wanted) == 0);
+}
+
+/* One of three members gets a clock that is wrong by more than the expiry of an offline session. */
+static void set_a_wrong_clock(struct fleet *f)
+{
+    struct device *d = &f->devices[HISTORIAN];
+    unsigned other = (f->victim + 1) % 3;
+    for (struct device *each = f->devices; each < f->devices + ROLES; each++) {
+        drop(each);
+        each->reconnects = false;
+    }
+    d->version = 5;
+    d->server = sched_chance(f->sched, 0.5) ? f->victim : other;
+    dial(f, d);
+    AWAIT(f, d->greeted);
+    if (d->server == other)
+        drop(d);
+    pass(f, 3 * SECOND);
+    bool restarts = d->server == other && sched_chance(f->sched, 0.5);
+    if (restarts)
+        (void)event_apply_any(&f->site, EVENT_BIT(EVENT_STOP), f->victim, NULL);
+    sim_server_skew(f->servers[f->victim], (d->server == other ? 2 : -2) * 86400 * SECOND);
+    if (restarts)
+        site_start(&f->site, f->victim);
+    pass(f, 5 * SECOND);
+    drop(d);
+    pass(f, 10 * SECOND);
+    d->server = (unsigned)sched_below(f->sched, 3);
+    dial(f, d);
+    AWAIT(f, d->greeted);
+    if (!d->resumed)
+        violate(f, "a wrong clock has ended a session");
+}
+
 static void play(struct fleet *f)
 {
     char last[8];
@@ -525,6 +584,9 @@ static void play(struct fleet *f)
         violate(f, "the lost pump has %u wills, and the other %u", f->wills[LOST_PUMP], f->wills[PUMP]);
     if (!share_domain(f, 0, f->count - 1))
         cross_writes(f);
+    publish_long_topic(f);
+    if (strcmp(f->topology->domains, "aaa") == 0)
+        set_a_wrong_clock(f);
 }
 
 static const char *config_of(void *fleet, unsigned server)

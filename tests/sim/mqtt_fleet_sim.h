@@ -11,6 +11,7 @@
  * - A new subscriber gets the current retained values: at once in the publisher's domain, and in others after
  * the link has returned. Two domains that write one topic at once end with the same value.
  * - The will of a pump that stays away arrives once, and no will of a device that is back.
+ * - A topic of nearly 64 KiB holds up no later message, and one wrong clock of three ends no session.
  *
  * Single-threaded; the seed determines the run. */
 #ifndef SIM_MQTT_FLEET_SIM_H

@@ -1,4 +1,5 @@
 /* MQTT on simulated servers: replicas, failed requests, wills and full stores. */
+#include "base/memory_budget.h"
 #include "sim/mqtt_rig.h"
 
 /* ---- replicas ---- */
@@ -464,6 +465,119 @@ static void wills_after_a_crash_do_not_take_a_round_trip_each(void)
     end();
 }
 
+/* ---- costs and repairs ---- */
+
+static void a_publisher_that_mixes_qos_is_not_held_for_each_round_trip(void)
+{
+    enum { PAIRS = 200 };
+    add_server("", JETSTREAM HUB);
+    add_server("js_domain: hub", LINK);
+    NEED(exchange(log_in(0, 's', false), SUBSCRIBE_T, SUBACK));
+    struct sim_client *c = log_in(1, 'p', false);
+    sim_delay(sim_server_host(servers[0]), sim_server_host(servers[1]), SECOND / 10);
+    for (unsigned id = 1; id <= PAIRS; id++) {
+        const uint8_t pair[] = {0x32, 6, 0, 1, 't', 0, (uint8_t)id, '1', 0x30, 4, 0, 1, 't', '0'};
+        sim_client_put(c, slice_make(pair, sizeof pair));
+    }
+    sim_server_run(servers[0], 4 * SECOND);
+    CU_ASSERT_EQUAL(sim_client_received(c).len, 4 * PAIRS);
+    end();
+}
+
+static void a_login_creates_the_stream_of_retained_messages_again(void)
+{
+    for (unsigned size = 1; size <= 3; size += 2) {
+        if (size == 1)
+            add_server("", JETSTREAM);
+        grow_to(size);
+        struct sim_client *c = log_in(0, 'p', false);
+        publish(c, TO("t", 1, .retain = true), 'a', 1);
+        NEED(api_says("$JS.API.STREAM.DELETE.$MQTT_rmsgs", "", "\"success\":true"));
+        sim_client_put(c, SLICE_LIT("\x33\6\0\1t\0\1b"));
+        sim_server_run(servers[0], 40 * SECOND);
+        NEED(sim_client_is_closed(c));
+        publish(log_in(0, 'p', true), TO("u", 1, .retain = true), 'c', 1);
+        for (unsigned i = 0; i < size; i++) {
+            c = log_in(i, (char)('a' + i), false);
+            CU_ASSERT_TRUE(exchange(c, SLICE_LIT("\x82\6\0\1\0\1+\1"), SUBACK) && receives(c, "c"));
+        }
+        end();
+    }
+}
+
+static int64_t measure_nothing(void *ctx, bool reclaim)
+{
+    (void)ctx;
+    (void)reclaim;
+    return 0;
+}
+
+/* A value whose payload is not in memory is requested from the stream. */
+static void retained_payloads_take_a_quarter_of_the_memory_limit(void)
+{
+    enum { VALUES = 16, SIZE = 500000 };
+    static struct memory_budget budget = {.limit = 16 << 20, .measure = measure_nothing};
+    add_server("", JETSTREAM);
+    sim_env_base(sim_server_env(servers[0]))->memory = &budget;
+    struct sim_client *c = log_in(0, 'p', false), *spy = sim_client_new(servers[0], true);
+    for (char topic = 'a'; topic < 'a' + VALUES; topic++)
+        publish(c, (struct codec_mqtt_publish){.topic = slice_make(&topic, 1), .qos = 1, .retain = true}, 'x',
+                SIZE);
+    sim_client_send(spy, "SUB $JS.API.STREAM.MSG.GET.$MQTT_rmsgs 1\r\n");
+    sim_server_run(servers[0], SECOND);
+    NEED(exchange(c, SLICE_LIT("\x82\6\0\1\0\1+\0"), SLICE_LIT("\x90\3\0\1\0")));
+    sim_server_run(servers[0], 5 * SECOND);
+    CU_ASSERT_EQUAL(sim_client_received(c).len / SIZE, VALUES);
+    unsigned loads = 0;
+    for (const char *at = sim_client_text(spy); (at = strstr(at, "MSG $JS.API")) != NULL; at++)
+        loads++;
+    CU_ASSERT_TRUE(loads >= VALUES / 2 && loads < VALUES);
+    end();
+}
+
+static void a_will_or_response_topic_that_fits_no_link_is_refused(void)
+{
+    static uint8_t dots[33000], bytes[sizeof dots + 64], property[sizeof dots + 3];
+    const slice topic = slice_make(memset(dots, '.', sizeof dots), sizeof dots);
+    property[0] = 8;
+    property[1] = sizeof dots >> 8;
+    property[2] = sizeof dots & 0xff;
+    memcpy(property + 3, dots, sizeof dots);
+    const struct codec_mqtt_event will = {
+        .type = CODEC_MQTT_CONNECT,
+        .version = 5,
+        .connect = {.level = 5, .client_id = SLICE_LIT("w"), .has_will = true, .will_topic = topic}};
+    const struct codec_mqtt_event request = {.type = CODEC_MQTT_PUBLISH,
+                                             .version = 5,
+                                             .publish = {.topic = SLICE_LIT("t"),
+                                                         .properties = slice_make(property, sizeof property),
+                                                         .payload_complete = true}};
+    add_server("", JETSTREAM HUB);
+    CU_ASSERT_TRUE(exchange(sim_peer_new(servers[0], MQTT_PORT),
+                            slice_make(bytes, codec_mqtt_encode(&will, bytes, sizeof bytes)),
+                            SLICE_LIT("\x20\3\0\x90")));
+    struct sim_client *c = log_in_v5(0);
+    sim_client_put(c, slice_make(bytes, codec_mqtt_encode(&request, bytes, sizeof bytes)));
+    sim_server_run(servers[0], SECOND);
+    CU_ASSERT_TRUE(sim_client_is_closed(c) && has_logged("too long"));
+    end();
+}
+
+static void a_message_that_has_expired_by_the_clock_of_another_domain_is_logged(void)
+{
+    add_server("", JETSTREAM HUB);
+    add_server("", "jetstream { store_dir: \"/data\", domain: site }\n" LINK);
+    NEED(exchange(log_in(0, 's', false), SUBSCRIBE_T, SUBACK));
+    struct sim_client *c = log_in_v5(1);
+    for (int behind = 0; behind < 2; behind++) {
+        sim_server_skew(servers[1], behind * (-120 * SECOND));
+        publish(c, TO("t", 1, .properties = SLICE_LIT("\2\0\0\0\x3c")), 'x', 1);
+        sim_server_run(servers[0], SECOND);
+        CU_ASSERT_EQUAL(has_logged("expired on its way"), behind);
+    }
+    end();
+}
+
 /* ---- streams that forward a topic ---- */
 
 #define ONE_MESSAGE ",\"max_msgs\":1,\"discard\":\"new\""
@@ -628,6 +742,11 @@ static const struct unit_test tests[] = {
     UNIT_TEST(an_offline_queue_gives_way_for_the_fullest_replica),
     UNIT_TEST(a_cluster_above_its_limit_drops_the_excess_at_once),
     UNIT_TEST(wills_after_a_crash_do_not_take_a_round_trip_each),
+    UNIT_TEST(a_publisher_that_mixes_qos_is_not_held_for_each_round_trip),
+    UNIT_TEST(a_login_creates_the_stream_of_retained_messages_again),
+    UNIT_TEST(retained_payloads_take_a_quarter_of_the_memory_limit),
+    UNIT_TEST(a_will_or_response_topic_that_fits_no_link_is_refused),
+    UNIT_TEST(a_message_that_has_expired_by_the_clock_of_another_domain_is_logged),
     UNIT_TEST(a_message_that_the_capturing_stream_has_no_room_for_is_not_acknowledged),
     UNIT_TEST(a_response_topic_does_not_hide_a_full_capturing_stream),
     UNIT_TEST(a_release_is_stored_once_however_late_it_is_repeated),

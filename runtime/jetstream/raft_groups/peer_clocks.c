@@ -1,5 +1,7 @@
 /* Compares this server's wall clock with those of its peers, which come with their STATSZ events. A delayed
  * event makes a peer's clock look slow, which postpones expiry and never hastens it. */
+#include "jetstream/raft_groups/peer_clocks.h"
+
 #include "jetstream/raft_groups/manager_private.h"
 
 #include <stdlib.h>
@@ -194,6 +196,20 @@ struct js_cluster_time js_cluster_time(const struct js_cluster *c, int64_t own)
     int64_t chosen = c == NULL ? own : atomic_load(&c->clocks.chosen);
     return agree(own, chosen) ? (struct js_cluster_time){own, true}
                               : (struct js_cluster_time){chosen, agree(own, checked)};
+}
+
+bool js_cluster_majority_time(const struct js_cluster *c, int64_t *ahead)
+{
+    int64_t own = own_clock(c);
+    struct tally t = {.own = own, .clocks = {own}, .count = 1};
+    size_t near = 0;
+    add_clocks(c, &t, true);
+    qsort(t.clocks, t.count, sizeof t.clocks[0], compare_clocks);
+    int64_t median = t.clocks[(t.count - 1) / 2];
+    for (size_t i = 0; i < t.count; i++)
+        near += agree(t.clocks[i], median);
+    *ahead = agree(own, median) ? 0 : own - median;
+    return near > 1 && near > t.count / 2;
 }
 
 bool js_clocks_differ(const struct js_cluster *c)
