@@ -260,3 +260,32 @@ void check_replay(struct tier_run *r, const char *filter, unsigned from)
         from = consume(r, filter, from);
     }
 }
+
+/* Clients end a list when they have as many messages as were pending, or at the first heartbeat. */
+void check_listing_in_outage(struct tier_run *r)
+{
+    unsigned name = r->requests + 1, subjects = 0, listed = 0;
+    for (unsigned i = 0; i < SUBJECTS; i++)
+        subjects += model_live_count(r, subject_of(i), 1, MESSAGES_MAX) > 0;
+    pass_time(r, 10 * RIG_SECOND); /* The servers drop what they have downloaded. */
+    r->bucket->faults.down = true;
+    const char *config = text(
+        "{\"stream_name\":\"S\",\"config\":{\"name\":\"c%u\",\"ack_policy\":\"none\",\"mem_storage\":true,"
+        "\"num_replicas\":1,\"filter_subject\":\"s.>\",\"deliver_policy\":\"last_per_subject\","
+        "\"deliver_subject\":\"_T.%u\",\"idle_heartbeat\":2000000000}}",
+        name, name);
+    bool has_reply = send_once(r, text(API "CONSUMER.CREATE.S.c%u", name), "", config);
+    for (unsigned silences = 0; !r->failed && !replied(r, "Idle Heartbeat"); has_reply = next_reply(r)) {
+        if (!has_reply && ++silences == 20)
+            violation(r, "5: a list stops after %u of %u subjects", listed, subjects);
+        if (!has_reply)
+            heal_bucket(r);
+        if (replied(r, "\"config\"") && number_after(r->reply, "\"num_pending\":") < subjects)
+            violation(r, "5: %u subjects should be pending: %s", subjects, r->reply);
+        listed += r->ack[0] != '\0';
+    }
+    if (listed != subjects)
+        violation(r, "5: a heartbeat ends a list after %u of %u subjects", listed, subjects);
+    heal_bucket(r);
+    (void)ask(r, text(API "CONSUMER.DELETE.S.c%u", name), "", "", "\"success\":true|\"err_code\":10014");
+}

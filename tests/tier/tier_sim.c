@@ -361,6 +361,7 @@ static void finish(struct tier_run *r)
     eventually(r, unsettled);
     eventually(r, replicas_differ);
     check_replay(r, ">", 1);
+    check_listing_in_outage(r);
     if (r->encrypted &&
         (sim_bucket_contains(r->bucket, "message-") || sim_bucket_contains(r->bucket, "s.a.1")))
         violation(r, "9: the bucket has plain text");

@@ -129,5 +129,7 @@ void check_state(struct tier_run *);
 void check_get(struct tier_run *);
 void check_lasts(struct tier_run *);
 void check_replay(struct tier_run *, const char *filter, unsigned from);
+/* Needs healthy servers whose replicas are current, and leaves the bucket healthy. */
+void check_listing_in_outage(struct tier_run *);
 
 #endif

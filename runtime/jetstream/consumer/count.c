@@ -42,9 +42,11 @@ static uint64_t first_uncounted(const struct consumer *c)
 uint64_t num_pending_at_most(const struct consumer *c)
 {
     struct store_cursor total = {0};
-    if (!c->counting || last_of(c) < first_uncounted(c))
+    /* Any message may belong on a list that is still being read. */
+    uint64_t first = c->lasts.loading ? c->next : first_uncounted(c);
+    if (!c->counting || last_of(c) < first)
         return num_pending(c);
-    uint64_t most = num_pending(c) + last_of(c) - first_uncounted(c) + 1;
+    uint64_t most = num_pending(c) + last_of(c) - first + 1;
     /* The subject index usually has the total at once. */
     bool known = store_pending_piece(c->stream->store, filter_of(c), 0, false, 1, &total) == STORE_OK;
     uint64_t matches = total.count;
@@ -144,7 +146,9 @@ bool count_new(struct consumer *c)
 bool consumer_update_count(struct consumer *c, int64_t now)
 {
     catch_up(c, now);
-    /* While a tier is away, the info has an upper bound. The reply to a creation needs the true start. */
-    bool needs_start = c->seeking && (c->config.direct || wall_of(c, now) - c->created < CREATION_NS);
-    return (count_new(c) && !consumer_counting(c)) || (!needs_start && tier_store_is_away(c->stream->store));
+    /* While a tier is away, the info has an upper bound. The reply to a creation needs the true start, and
+     * the true length of a list, by which clients find its end. */
+    bool is_new = wall_of(c, now) - c->created < CREATION_NS;
+    bool must_wait = (c->seeking && (c->config.direct || is_new)) || (c->lasts.loading && is_new);
+    return (count_new(c) && !consumer_counting(c)) || (!must_wait && tier_store_is_away(c->stream->store));
 }

@@ -56,10 +56,23 @@ void send_heartbeat(struct consumer *c, slice to)
         stalled.len > 0 ? "\r\n" : "");
 }
 
+/* Clients take a heartbeat for the end of a list, so a consumer that waits for a tier is not idle. Mirrors
+ * and sources would replace a silent consumer again and again. */
+static bool withholds_heartbeat(const struct consumer *c)
+{
+    bool has_tier = store_local(c->stream->store) != c->stream->store;
+    return has_tier && c->fetching && !c->config.direct && !c->config.sourcing &&
+           c->config.ack_policy != CONSUMER_ACK_FLOW_CONTROL;
+}
+
 void push_heartbeat(struct consumer *c, int64_t now)
 {
     if (!c->bound)
         return;
+    if (withholds_heartbeat(c)) { /* A short download must not cost a whole interval. */
+        set_timer(c, TIMER_HEARTBEAT, now + span(c->config.idle_heartbeat) / 4);
+        return;
+    }
     send_heartbeat(c, c->config.deliver_subject);
     if (c->config.ack_policy == CONSUMER_ACK_FLOW_CONTROL && state_of(c)->pending.count > 0 && !c->flow.open)
         request_flow_control(c, now);

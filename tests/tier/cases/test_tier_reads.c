@@ -116,6 +116,35 @@ static void consumers_report_during_an_outage(void)
     rig_close(r);
 }
 
+/* Clients take a count of 0 for an empty list. */
+static void a_list_that_waits_for_the_tier_is_not_empty(void)
+{
+    open_with(1, "tier { url: \"file:///tier\", subject_cache: 0 }", TIERED);
+    NEED(rig_publish(r, 0, 1, 3000, 3000, 20) && rig_await(r, 0, INFO, "", EVICTED));
+    bucket->faults.down = true;
+    restart(0, SIM_END_STOP);
+    const char *config =
+        consumer_with("c", "\"deliver_policy\":\"last_per_subject\",\"filter_subject\":\"s.*\"");
+    CU_ASSERT_TRUE(rig_await(r, 0, "$JS.API.CONSUMER.CREATE.S.c", config, "\"num_pending\":3000,"));
+    CU_ASSERT_TRUE(rig_expect(r, 0, "$JS.API.CONSUMER.INFO.S.c", "", "\"num_pending\":3000,"));
+    rig_close(r);
+}
+
+static void a_mirror_gets_heartbeats_during_an_outage(void)
+{
+    open_with(1, TIER, TIERED);
+    evict(1, 20, 2);
+    bucket->faults.down = true;
+    restart(0, SIM_END_STOP);
+    NEED(rig_expect(r, 0, "$JS.API.STREAM.CREATE.M", "{\"name\":\"M\",\"mirror\":{\"name\":\"S\"}}",
+                    "\"config\""));
+    rig_run(r, 8 * RIG_SECOND);
+    NEED(rig_expect(r, 0, "$JS.API.STREAM.INFO.M", "", "\"active\":"));
+    int64_t active = strtoll(strstr(r->reply, "\"active\":") + strlen("\"active\":"), NULL, 10);
+    CU_ASSERT_TRUE(active >= 0 && active < 2 * RIG_SECOND);
+    rig_close(r);
+}
+
 static void folded_segments_answer_for_their_subjects(void)
 {
     static const char *const tiers[] = {TIER, "tier { url: \"file:///tier\", subject_cache: 0 }"};
@@ -163,6 +192,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_start_by_time_is_reported_after_a_download),
     UNIT_TEST(a_get_and_a_new_source_download_little),
     UNIT_TEST(consumers_report_during_an_outage),
+    UNIT_TEST(a_list_that_waits_for_the_tier_is_not_empty),
+    UNIT_TEST(a_mirror_gets_heartbeats_during_an_outage),
     UNIT_TEST(folded_segments_answer_for_their_subjects),
     UNIT_TEST(the_last_id_outlives_its_message_and_a_crash),
 };
