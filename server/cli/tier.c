@@ -10,6 +10,9 @@
 #include "server/cli/tier_bucket.h"
 #include "tier/claim.h"
 
+#include <sys/stat.h>
+#include <unistd.h>
+
 #define RECOVER_PATH   "metadata." TIER_RECOVER_KEY
 #define TAKE_OVER_PATH "metadata." TIER_TAKE_OVER_KEY
 #define READ_ONLY_PATH "metadata." TIER_READ_ONLY_KEY
@@ -352,7 +355,7 @@ static void run_init(void)
     struct bucket_error e;
     const struct tier_listing *l = tier_connect(config_file());
     require_writable(l);
-    if (!l->is_directory)
+    if (l->directory == NULL)
         cli_fail(CLI_FAILED, "only a directory needs this command");
     if (!l->bucket->ops->put(l->bucket, BUCKET_MARKER, SLICE_EMPTY, &e))
         cli_fail(CLI_FAILED, "%s", e.text);
@@ -669,6 +672,17 @@ static bool await_adoption(struct choice c, const char *name, bool may_repeat)
     }
 }
 
+/* The servers could not read a marker that root has created. No other user can read their checkpoint. */
+static void require_same_user(const struct tier_listing *l, struct choice c)
+{
+    struct stat st;
+    if (l->directory != NULL && geteuid() == 0 &&
+        stat(cli_str(cli_format("%s/%s/%s", l->directory, c.stream->prefix, c.checkpoint->name)), &st) == 0 &&
+        st.st_uid != 0)
+        cli_fail(CLI_FAILED, "the tier belongs to another user: run the command as the user with ID %u",
+                 (unsigned)st.st_uid);
+}
+
 /* The marker of an owner ends the stream's claim. So its deletion removes no object, even from a full bucket
  * or without a grace period. */
 static void remove_existing(struct choice c, const char *name)
@@ -680,6 +694,7 @@ static void remove_existing(struct choice c, const char *name)
     if (flag_on("read-only"))
         cli_fail(CLI_USAGE, "--replace writes to the tier, which --read-only forbids");
     require_writable(l);
+    require_same_user(l, c);
     if (json_get_int(state, "messages") > 0 &&
         !slice_eq_str(json_get_text(json_get(state, "midge_tier"), "prefix"), c.stream->prefix))
         cli_fail(CLI_FAILED, "the existing stream %s has messages, and is not the one of this checkpoint",

@@ -29,7 +29,8 @@ struct tier_listing *tier_connect(const char *config_file)
     l->keys = (struct store_keys){.key = cli_copy(js->key), .prev_key = cli_copy(js->prev_key)};
     l->bucket = tier_open_bucket(cli_env(), &js->tier, NULL, NULL);
     l->read_only = js->tier.read_only;
-    l->is_directory = slice_starts(js->tier.url, SLICE_LIT("file:"));
+    if (slice_starts(js->tier.url, SLICE_LIT("file://")))
+        l->directory = cli_str(cli_copy(slice_from(js->tier.url, strlen("file://"))));
     if (l->bucket == NULL)
         cli_fail(CLI_FAILED, "out of memory");
     options_report_done(&report);

@@ -38,7 +38,8 @@ struct listed_stream {
 struct tier_listing {
     struct bucket *bucket;
     struct store_keys keys;
-    bool read_only, is_directory;
+    bool read_only;
+    const char *directory; /* NULL for a bucket */
     struct listed_stream *streams;
     size_t count;
 };

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { chownSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { until } from '../clients/cluster.mjs';
@@ -253,6 +253,14 @@ await runAll({
     async 'a recovery replaces a stream without a grace period'() {
         const { peer, tier } = await start('', { deletion_grace: '0s' });
         assert.match((await recover(peer, 'S')).text, /exists already/);
+        if (process.getuid() === 0) { // Only root can give the files to another user.
+            const giveTo = (user) => files(tier.folder, '.ckpt').forEach((name) => chownSync(join(tier.folder, name), user, -1));
+            giveTo(65534);
+            assert.match((await recover(peer, 'S', '--replace')).text, /belongs to another user/);
+            assert.deepEqual(files(tier.folder, '.owner'), []);
+            await hasEverything(peer);
+            giveTo(0);
+        }
         await succeeds(recover(peer, 'S', '--replace'));
         assert.equal(files(tier.folder, '.owner').length, 2); // The first has ended the old stream's claim.
         await command(peer, 'tier', 'take-over', 'S', '--force');
