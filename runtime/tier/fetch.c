@@ -522,6 +522,26 @@ enum store_rc tier_want_message(struct tier *t, struct tier_segment *s, const st
     return STORE_OK;
 }
 
+enum store_rc tier_want_backward(struct tier *t, struct tier_segment *s, const struct index_entry *e,
+                                 struct store_msg *m)
+{
+    struct chunk *c = &resident_of(s)->chunks[e->chunk];
+    if (!has_chunk(s, e->chunk))
+        return want(t, s, e->chunk);
+    if (!c->entered) {
+        bool stalled = t->stalled;
+        c->entered = true;
+        if (e->chunk + 1 < s->index->chunk_count)
+            c[1].left = true;
+        for (uint32_t n = 1; n <= READ_AHEAD && n <= e->chunk && !tier_is_tight(t); n++) {
+            if (!has_chunk(s, e->chunk - n))
+                (void)want(t, s, e->chunk - n); /* The reader asks again when it gets there. */
+        }
+        t->stalled = stalled;
+    }
+    return tier_want_message(t, s, e, NULL, m);
+}
+
 enum store_rc tier_want_copy(struct tier *t, struct tier_segment *s, const struct index_entry *e,
                              struct store_msg *m)
 {

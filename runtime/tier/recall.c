@@ -153,7 +153,7 @@ static enum store_rc gather(struct tier *t, struct recall *r)
         uint64_t size = index_size(hit.segment->index, hit.entry);
         if (r->bytes > 0 && (r->bytes + size > RECALL_BYTES || r->from - hit.entry->seq > STORE_PREPEND_GAP))
             return STORE_OK;
-        rc = tier_want_message(t, hit.segment, hit.entry, NULL, &m);
+        rc = tier_want_backward(t, hit.segment, hit.entry, &m);
         if (rc != STORE_OK)
             return rc;
         buf_uv(&r->messages, m.seq);

@@ -541,8 +541,11 @@ void tier_status(struct tier *t, struct tier_status *out)
     tier_service_stats(t->service, &service);
     if (!service.configured && m->remote_msgs > 0)
         out->error = "cannot read from its tier: the server's configuration has no tier";
+    /* The configuration may drop the tier once it is off. Only the log then mentions the objects that remain.
+     */
+    bool has_left = !service.configured && !t->settings.on && m->count == 0;
     for (size_t i = TIER_ACTIVITIES; i-- > 0;) {
-        if (t->troubles[i].backoff.failures > 0)
+        if (t->troubles[i].backoff.failures > 0 && (!has_left || i == TIER_SAVING))
             out->error = t->troubles[i].error.text;
     }
     if (t->leading.seizing_since != 0 && t->inspecting && t->troubles[TIER_INSPECTING].backoff.failures == 0)

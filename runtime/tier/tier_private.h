@@ -258,7 +258,11 @@ enum store_rc tier_want_index(struct tier *, struct tier_segment *);
  * read-ahead. */
 enum store_rc tier_want_message(struct tier *, struct tier_segment *, const struct index_entry *,
                                 const struct store_filter *forward, struct store_msg *);
-/* Does the same, but keeps a copy that outlasts the chunk, for a reader that needs many messages at once. */
+/* Does the same for a reader that moves backward through all messages. It loads whole chunks, and reads
+ * ahead. */
+enum store_rc tier_want_backward(struct tier *, struct tier_segment *, const struct index_entry *,
+                                 struct store_msg *);
+/* Gets a message, and keeps a copy that outlasts the chunk, for a reader that needs many messages at once. */
 enum store_rc tier_want_copy(struct tier *, struct tier_segment *, const struct index_entry *,
                              struct store_msg *);
 /* Gives a segment that lacks its index this one, which is empty afterwards. */

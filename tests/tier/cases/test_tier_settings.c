@@ -31,6 +31,31 @@ static void unsupported_streams_are_refused(void)
     }
 }
 
+static void a_stream_that_is_off_needs_no_tier(void)
+{
+    open_with(1, GRACEFUL, TIERED);
+    evict(1, 20, 2);
+    NEED(rig_expect(r, 0, UPDATE, STREAM "\"num_replicas\":1}", "\"config\"") &&
+         rig_await(r, 0, INFO, "", "\"state\":\"off\""));
+    r->jetstream = "";
+    restart(0, SIM_END_STOP);
+    rig_run(r, 5 * RIG_SECOND);
+    CU_ASSERT_TRUE(has_first(0) && rig_await_monitor(r, 0, "HEALTHZ", "\"status_code\":200}"));
+    rig_close(r);
+}
+
+static void a_recall_downloads_whole_chunks(void)
+{
+    open_with(1, TIER, TIERED);
+    evict(1, 4000, 2);
+    restart(0, SIM_END_STOP);
+    uint64_t gets = bucket->segment_gets, segments = sim_bucket_count(bucket, ".seg");
+    NEED(rig_expect(r, 0, UPDATE, STREAM "\"num_replicas\":1}", "\"config\"") &&
+         rig_await(r, 0, INFO, "", "\"local_bytes\":4"));
+    CU_ASSERT_TRUE(bucket->segment_gets - gets <= 2 * segments + 4); /* An index, and a get for each MiB. */
+    rig_close(r);
+}
+
 static void a_new_replica_fetches_only_the_tail(void)
 {
     unsigned order[RIG_SERVERS_MAX];
@@ -198,6 +223,8 @@ static void uploads_wait_for_the_last_member_of_a_rolling_upgrade(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(uploads_wait_for_the_last_member_of_a_rolling_upgrade),
     UNIT_TEST(unsupported_streams_are_refused),
+    UNIT_TEST(a_stream_that_is_off_needs_no_tier),
+    UNIT_TEST(a_recall_downloads_whole_chunks),
     UNIT_TEST(a_new_replica_fetches_only_the_tail),
     UNIT_TEST(keys_can_be_added_and_changed),
     UNIT_TEST(a_cluster_needs_its_previous_key_once),
