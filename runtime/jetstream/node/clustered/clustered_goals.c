@@ -111,7 +111,8 @@ static struct replica_config *describe_replica(const struct js_clustered *c, str
         .peer_count = peers->count + lingers,
         .memory = g->store == STORE_MEMORY,
         .fresh = is_new && (restores || !learner),
-        .preferred = is_new && slice_eq(g->has_desired ? g->desired.preferred : g->preferred, self),
+        /* A founder that was rolled back may have run for an older assignment before; see raft/rollback.c. */
+        .preferred = is_new && fresh && slice_eq(g->has_desired ? g->desired.preferred : g->preferred, self),
         .learner = learner};
     return replica;
 }
