@@ -357,6 +357,16 @@ static void a_step_down_during_a_scale_up_leaves_a_leader(void)
     }
 }
 
+static void a_stopped_replica_is_not_current(void)
+{
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3") && rig_lead(&rig, 2));
+    rig_stop(&rig, 2);
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.STREAM.INFO.S", "", "\"offline\":true"));
+    CU_ASSERT_PTR_NOT_NULL(strstr(rig.reply, "\"current\":false,\"offline\":true"));
+    rig_close(&rig);
+}
+
 static void a_list_that_meets_a_creation_is_complete(void)
 {
     rig_open(&rig, 1, 3, "");
@@ -482,6 +492,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(watchers_outlast_the_replacement_of_their_server),
     UNIT_TEST(an_update_that_meets_a_step_down_gets_one_reply),
     UNIT_TEST(watchers_move_although_the_meta_leader_stops_too),
+    UNIT_TEST(a_stopped_replica_is_not_current),
     UNIT_TEST(a_list_that_meets_a_creation_is_complete),
     UNIT_TEST(a_purge_waits_for_the_first_leader_of_a_scale_up),
     UNIT_TEST(a_step_down_during_a_scale_up_leaves_a_leader),
