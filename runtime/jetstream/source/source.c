@@ -281,17 +281,24 @@ static void free_config(struct stream_config *c)
     free(c);
 }
 
+/* An upstream that is cut off cannot know its backlog. */
+static bool may_lag(const struct upstream *in)
+{
+    return in->has_backlog || in->fails > 0 || in->unanswered > 0;
+}
+
 /* Call it before the consumer of an upstream is deleted for good. */
 static void warn_of_backlog(const struct upstream *in)
 {
     const struct sourcing *s = in->all;
-    if (in->acknowledges && in->has_backlog && !in->config->has_consumer && in->state != UPSTREAM_SEALED)
-        source_log(
-            s, 2,
-            "JetStream stream '%.*s > %.*s' gives up its consumer on '%.*s' with messages that it has not "
-            "copied. The origin drops those that no other consumer needs",
-            (int)s->account.len, (const char *)s->account.ptr, (int)s->config->name.len,
-            (const char *)s->config->name.ptr, (int)in->config->name.len, (const char *)in->config->name.ptr);
+    if (in->acknowledges && may_lag(in) && !in->config->has_consumer && in->state != UPSTREAM_SEALED)
+        source_log(s, 2,
+                   "JetStream stream '%.*s > %.*s' gives up its consumer on '%.*s' with messages that it may "
+                   "not have "
+                   "copied. The origin drops those that no other consumer needs",
+                   (int)s->account.len, (const char *)s->account.ptr, (int)s->config->name.len,
+                   (const char *)s->config->name.ptr, (int)in->config->name.len,
+                   (const char *)in->config->name.ptr);
 }
 
 static bool has_successor(const struct upstream *in)
@@ -316,7 +323,7 @@ static bool drop_unwanted(struct sourcing *s, const struct stream_config *old)
             continue;
         changed = changed || !in->placed || !in->wanted;
         if (!in->wanted) {
-            if (in->has_backlog && !has_successor(in))
+            if (may_lag(in) && !has_successor(in))
                 warn_of_backlog(in);
             if (!handover_retire(in, old)) {
                 upstream_remove_consumer(in, old);
