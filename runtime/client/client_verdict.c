@@ -210,8 +210,11 @@ void client_conclude(struct client *c, struct auth_attempt *t)
         client_close(c, CLOSE_MAX_SUBS);
         return;
     }
-    if (t->reload || t->again)
+    if (t->reload || t->again) {
         settle_subs(c);
+        if (c->conn.closing) /* It has lost its account and its MQTT session. */
+            return;
+    }
     if (t->from_verb) {
         /* As if it had said an empty CONNECT: the one that may come is not its first. */
         net_disarm(c->conn.loop, &c->auth_timer);

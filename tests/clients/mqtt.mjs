@@ -7,6 +7,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { WAIT_MS, certs, load, next, runAll, sleep, startThings, within } from './peer.mjs';
+import { FREE, LIMITS, accountToken, keyPair, sign } from './tokens.mjs';
 
 const mqtt = load('mqtt');
 const nkeys = load('@nats-io/nkeys');
@@ -297,6 +298,32 @@ tests['who came by key proves it again, and stays who it is'] = only5(async (pee
     assert.equal((await within(told, 'DISCONNECT'))[0].reasonCode, 0x87);
     await mover.end(true);
 }, { more: byKey });
+
+const [operator, system, fleet] = ['O', 'A', 'A'].map(keyPair);
+const byJwt = `operator: ${sign(operator, { sub: operator.getPublicKey(), nats: { type: 'operator', version: 2 } })}
+    system_account: ${system.getPublicKey()}
+    resolver: MEMORY
+    resolver_preload {
+        ${system.getPublicKey()}: ${accountToken(operator, system)}
+        ${fleet.getPublicKey()}: ${accountToken(operator, fleet, { limits: { ...LIMITS, disk_storage: -1, streams: -1, consumer: -1 } })}
+    }`;
+
+tests['a renewed JWT with too few subscriptions closes only its client'] = only5(async (peer) => {
+    const jwt = (subs) => sign(fleet, { sub: key.getPublicKey(), nats: { ...FREE, subs } });
+    const [device, other] = [await connect5(peer, prover(key, jwt(-1))), await connect5(peer, prover(key, jwt(-1)))];
+    await device.subscribe(['a', 'b']);
+    const proved = once(device.client, 'proved');
+    device.client.proveAgain(jwt(2));
+    await within(proved, 'AUTH');
+    const closed = new Promise((done) => device.client.once('close', done));
+    device.client.proveAgain(jwt(1));
+    await within(closed, 'the close');
+    await device.end(true);
+    await other.subscribe('a', { qos: 1 });
+    await other.publish('a', 'still served', { qos: 1 });
+    assert.equal((await other.next()).text, 'still served');
+    await other.end();
+}, { more: byJwt });
 
 tests['a refused client ID with the same hash does not keep the owner out of its session'] = only5(async (peer) => {
     const connect = (clientId) => Device.connect(`mqtt://${peer.mqtt}`, { clientId, clean: false });
