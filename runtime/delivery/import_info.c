@@ -1,6 +1,7 @@
 /* The Nats-Request-Info header, which names the requester to the exporter of a service. JetStream and the
  * system services act on it, so a request never crosses an import with a header that its publisher wrote. */
 #include "delivery/import_private.h"
+#include "delivery/targets.h"
 
 #include <midge/headers.h>
 #include <string.h>
@@ -83,7 +84,8 @@ static slice next_line(slice *rest)
     return line;
 }
 
-/* Copies the block without any Nats-Request-Info line and without its empty line. Every line that is copied
+/* Copies the block without its empty line, any Nats-Request-Info line, and any response topic, which would
+ * name a subject of the exporter's account. Every line that is copied
  * ends in CR LF whatever the publisher sent, so that the header appended next starts a line of its own. */
 static void put_other_headers(struct codec_out *out, slice block)
 {
@@ -92,7 +94,8 @@ static void put_other_headers(struct codec_out *out, slice block)
     codec_out_put(out, SLICE_LIT("\r\n"));
     while (block.len > 0) {
         slice line = next_line(&block);
-        if (line.len == 0 || slice_starts(line, SLICE_LIT(CLIENT_INFO_HEADER ":")))
+        if (line.len == 0 || slice_starts(line, SLICE_LIT(CLIENT_INFO_HEADER ":")) ||
+            slice_starts(line, SLICE_LIT(TARGETS_RESPONSE_TOPIC ":")))
             continue;
         codec_out_put(out, line);
         codec_out_put(out, SLICE_LIT("\r\n"));

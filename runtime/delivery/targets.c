@@ -115,15 +115,17 @@ static const struct codec_json_table origin_table =
     CODEC_JSON_TABLE("origin", struct origin_stream, origin_rows);
 
 struct request {
-    struct subjects config, republish;
+    struct subjects config, republish, transform;
     struct origin_stream mirror;
     struct codec_json_array sources;
     slice deliver_subject; /* of a snapshot */
-    bool has_config, has_republish, has_mirror;
+    bool has_config, has_republish, has_transform, has_mirror;
 };
 static const struct codec_json_field request_rows[] = {
     CODEC_JSON_FIELD_OBJECT(struct request, config, has_config, "config", 0, &subjects_table),
     CODEC_JSON_FIELD_OBJECT(struct request, republish, has_republish, "republish", 0, &subjects_table),
+    CODEC_JSON_FIELD_OBJECT(struct request, transform, has_transform, "subject_transform", 0,
+                            &subjects_table),
     CODEC_JSON_FIELD_OBJECT(struct request, mirror, has_mirror, "mirror", 0, &origin_table),
     CODEC_JSON_FIELD_OBJECTS(struct request, sources, "sources", 0, &origin_table),
     CODEC_JSON_FIELD(struct request, deliver_subject, "deliver_subject", CODEC_JSON_T_STRING, 0),
@@ -164,6 +166,19 @@ static bool may_copy(struct targets_check *c, const struct origin_stream *o)
            (e->deliver.len == 0 || check_below(c, may_relay_to, "external deliver", e->deliver, ".>"));
 }
 
+/* An import may give the API any prefix. */
+static bool is_call(slice subject, const char *name)
+{
+    return subject.len > 0 && memmem(subject.ptr, subject.len, name, strlen(name)) != NULL;
+}
+
+/* MQTT publishes what its streams hold, so a copy or a transform into one of them could reach any topic. */
+static bool feeds_mqtt(slice subject, const struct request *r)
+{
+    return (r->has_transform || r->has_mirror || r->sources.count > 0) &&
+           (is_call(subject, ".STREAM.CREATE.$MQTT_") || is_call(subject, ".STREAM.UPDATE.$MQTT_"));
+}
+
 static bool may_request(struct targets_check *c, const struct message *m)
 {
     struct request r = {.has_config = false};
@@ -174,6 +189,8 @@ static bool may_request(struct targets_check *c, const struct message *m)
     const struct codec_json_options options = {.arena = &arena, .borrow = true};
     bool allowed = codec_json_read(&request_table, &r, m->data, &options, &error) ||
                    refuse(c, "request", m->subject, "its body cannot be read");
+    if (allowed && feeds_mqtt(m->subject, &r))
+        allowed = refuse(c, "request", m->subject, "hardening.check_targets: it could publish to any topic");
     allowed = allowed && may_receive_on(c, "deliver_subject", r.config.deliver_subject) &&
               may_receive_on(c, "deliver_subject", r.deliver_subject) &&
               (!r.has_republish || may_republish(c, r.republish.dest)) && may_copy(c, &r.mirror);
@@ -181,12 +198,6 @@ static bool may_request(struct targets_check *c, const struct message *m)
         allowed = may_copy(c, (const struct origin_stream *)r.sources.items + i);
     free(memory);
     return allowed;
-}
-
-/* An import may give the API any prefix. */
-static bool is_call(slice subject, const char *name)
-{
-    return subject.len > 0 && memmem(subject.ptr, subject.len, name, strlen(name)) != NULL;
 }
 
 static slice header_of(slice hdr, const char *name)
@@ -201,7 +212,7 @@ bool targets_allowed(struct targets_check *c, const struct message *m)
                                         ".STREAM.UPDATE.", ".STREAM.SNAPSHOT."};
     if (permissions_publish_all(c->permissions, SLICE_LIT(">")))
         return true;
-    if (!may_reply_on(c, m->reply) ||
+    if (!may_reply_on(c, m->reply) || !may_reply_on(c, header_of(m->hdr, TARGETS_RESPONSE_TOPIC)) ||
         !may_publish(c, "schedule target", header_of(m->hdr, "Nats-Schedule-Target")))
         return false;
     if (is_call(m->subject, ".STREAM.RESTORE."))

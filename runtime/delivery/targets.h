@@ -1,13 +1,18 @@
 /* targets.h: authorizes the subjects on which a message makes the server, or a responder, publish.
  *
- * These *targets* are its reply subject, the target of a schedule, a consumer's deliver subject, and a
- * stream's `republish` destination and external prefixes. The Go server checks none of them, so only
- * `hardening.check_targets` does. The functions run on the publisher's loop and keep nothing. */
+ * These *targets* are its reply subject or MQTT response topic, the target of a schedule, a consumer's
+ * deliver subject, and a stream's `republish` destination and external prefixes. The Go server checks none of
+ * them, so only `hardening.check_targets` does. The functions run on the publisher's loop and keep nothing.
+ */
 #ifndef DELIVERY_TARGETS_H
 #define DELIVERY_TARGETS_H
 
 #include "account/permissions.h"
 #include "delivery/message.h"
+
+/* An MQTT 5 subscriber gets this header's value as the response topic of a message without a reply subject.
+ */
+#define TARGETS_RESPONSE_TOPIC "Nmqtt-Reply"
 
 enum { TARGETS_REFUSAL_MAX = 2 * PERMISSIONS_RULE_TEXT + 64 };
 
@@ -20,7 +25,7 @@ struct targets_check {
 
 /* Returns whether the publisher may use every target itself. A reply or deliver subject may also be an inbox
  * that it may subscribe to. No target may lead into the JetStream API. A request whose targets cannot be read
- * is refused, and so is a restore. */
+ * is refused, and so are a restore and a mirror, source or transform for one of MQTT's streams. */
 bool targets_allowed(struct targets_check *c, const struct message *m);
 
 /* A redrive puts a dead letter into its stream. Returns false if the headers claim to be one, unless the

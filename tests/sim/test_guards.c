@@ -197,6 +197,14 @@ static void test_targets_keep_to_the_publish_list(void)
     } rows[] = {
         {"orders.new", "_INBOX.r", "Nats-Schedule-Target: orders.due\r\n", "", true},
         {"orders.new", "_INBOX.r", "Nats-Schedule-Target: admin.stop\r\n", "", false},
+        {"orders.new", "", "Nmqtt-Reply: orders.done\r\n", "", true},
+        {"orders.new", "", "Nmqtt-Reply: admin.stop\r\n", "", false},
+        {"orders.new", "_INBOX.r", "Nmqtt-Reply: admin.stop\r\n", "", false},
+        {"$JS.API.STREAM.UPDATE.$MQTT_msgs", "", "", "{\"max_bytes\":100000}", true},
+        {"$JS.API.STREAM.UPDATE.$MQTT_msgs", "", "", "{\"sources\":[{\"name\":\"S\"}]}", false},
+        {"$JS.API.STREAM.UPDATE.$MQTT_rmsgs", "", "", "{\"subject_transform\":{\"dest\":\"a\"}}", false},
+        {"$JS.API.STREAM.CREATE.$MQTT_msgs", "", "", "{\"mirror\":{\"name\":\"S\"}}", false},
+        {"$JS.API.STREAM.CREATE.S", "", "", "{\"subject_transform\":{\"dest\":\"a\"}}", true},
         {"$JS.API.CONSUMER.MSG.NEXT.S.c", "admin.stop", "", "", false},
         {"$JS.API.CONSUMER.CREATE.S", "", "", "{\"config\":{\"deliver_subject\":\"_INBOX.d\"}}", true},
         {"$JS.API.CONSUMER.CREATE.S", "", "", "{\"Config\":{\"DELIVER_subject\":\"\\u0061dmin.stop\"}}",
@@ -246,6 +254,26 @@ static void test_targets_follow_mappings_and_imports(void)
     CU_ASSERT_EQUAL(occurrences(request(c, "a.x", "a.old", "", ""), "Permissions Violation"), 1);
     CU_ASSERT_EQUAL(occurrences(request(c, "a.x", "a.js.STREAM.CREATE.X", "", ""), "Permissions Violation"),
                     1);
+    end();
+}
+
+/* An MQTT 5 responder would publish to that topic in the exporter's account. */
+static void test_an_importer_chooses_no_response_topic(void)
+{
+    static const char *const headers[] = {"Nmqtt-Reply: admin.stop\r\nKept: 1\r\n",
+                                          "Nmqtt-Reply:a\r\nKept: 1\nNmqtt-Reply: admin.stop\r\n"};
+    start(LISTEN
+          "accounts { B { exports: [{service: price}], users: [{user: service, password: p}] }\n"
+          "A { imports: [{service: {account: B, subject: price}}], users: [{user: u, password: p}] } }\n");
+    struct sim_client *service = log_in("service"), *importer = log_in("u");
+    sim_client_send(service, "SUB price 1\r\n");
+    sim_client_sync(service);
+    for (size_t i = 0; i < COUNT(headers); i++) {
+        request(importer, "price", "", headers[i], "");
+        const char *got = sim_client_sync(service);
+        CU_ASSERT_EQUAL(occurrences(got, "Kept: 1"), 1);
+        CU_ASSERT_EQUAL(occurrences(got, "Nmqtt-Reply"), 0);
+    }
     end();
 }
 
@@ -935,6 +963,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_empty_lists_are_not_silent),
     UNIT_TEST(test_targets_keep_to_the_publish_list),
     UNIT_TEST(test_targets_follow_mappings_and_imports),
+    UNIT_TEST(test_an_importer_chooses_no_response_topic),
     UNIT_TEST(test_only_a_load_balancer_names_the_address),
     UNIT_TEST(test_a_system_leaf_opens_no_sessions_to_another),
     UNIT_TEST(test_wills_are_mapped_and_charged),
