@@ -155,25 +155,24 @@ static slice checked_name(const struct accounts *t, const struct auth *a, const 
 static bool ask_service(struct client *c, struct auth_attempt *t, const struct codec_connect *said,
                         const struct callout_config *config)
 {
-    const struct client_listener *own = client_listener(c);
     struct client_info info;
     c->who.tell(&c->who, &info);
-    const struct callout_guest g = {
-        .host = c->host,
-        .loop = c->conn.loop,
-        .kind = SLICE_LIT("Client"),
-        .type = info.client_type,
-        .ip = slice_str(c->ip),
-        .user = t->auth.unnamed != NULL ? t->auth.unnamed->name : info.user,
-        .nonce = slice_str(c->nonce),
-        .mqtt_id = info.client_id,
-        .id = c->cid,
-        .connection_type = t->request.connection_type,
-        .tls = c->conn.tls,
-        .tls_verify = own != NULL ? own->tls_verify : client_settings(c->host)->tls_verify,
-        .said = said,
-        .needs_proxy = t->auth.verdict != AUTH_OK && t->auth.reason == AUTH_PROXY_REQUIRED,
-        .proxied = t->auth.proxy[0] != '\0'};
+    const struct callout_guest g = {.host = c->host,
+                                    .loop = c->conn.loop,
+                                    .kind = SLICE_LIT("Client"),
+                                    .type = info.client_type,
+                                    .ip = slice_str(c->ip),
+                                    .user = t->auth.unnamed != NULL ? t->auth.unnamed->name : info.user,
+                                    .nonce = slice_str(c->nonce),
+                                    .mqtt_id = info.client_id,
+                                    .id = c->cid,
+                                    .connection_type = t->request.connection_type,
+                                    .tls = c->conn.tls,
+                                    .presented = t->auth.verdict == AUTH_OK ? t->auth.login.user : NULL,
+                                    .said = said,
+                                    .needs_proxy =
+                                        t->auth.verdict != AUTH_OK && t->auth.reason == AUTH_PROXY_REQUIRED,
+                                    .proxied = t->auth.proxy[0] != '\0'};
     return client_callout_begin(&g, config, answered, t);
 }
 
@@ -192,8 +191,11 @@ static bool call_out(struct client *c, struct auth_attempt *t)
         return false;
     struct codec_connect said = client_options_so_far(c);
     client_name_unnamed(&t->auth, &said);
+    const struct trust *trust = accounts_trust(accounts_now(&c->host->accounts));
     if (t->auth.sentinel)
-        said.jwt = trust_sentinel_text(accounts_trust(accounts_now(&c->host->accounts)));
+        said.jwt = trust_sentinel_text(trust);
+    else if (trust == NULL && c->speech != NULL && said.pass.len > 0)
+        said.jwt = SLICE_EMPTY; /* MQTT's password is a JWT only in operator mode. */
     t->asked = true;
     t->client = c;
     t->loop = c->conn.loop;

@@ -256,8 +256,13 @@ static void put_guest(struct codec_json_writer *w, const struct callout_guest *g
     codec_json_object(w);
     put_if(w, "host", g->ip);
     codec_json_put_uint(w, "id", g->id);
-    put_if(w, "user", g->user);
+    slice user = g->user.len > 0 ? g->user : g->said->user;
+    put_if(w, "user", user.len == 0 && g->presented != NULL ? g->presented->subject : user);
     put_if(w, "name", g->said->name);
+    if (g->presented != NULL) {
+        put_strings(w, "tags", &g->presented->tags);
+        put_if(w, "name_tag", g->presented->name);
+    }
     codec_json_put_string(w, "kind", g->kind);
     put_if(w, "type", g->type);
     put_if(w, "mqtt_id", g->mqtt_id);
@@ -304,20 +309,18 @@ static void put_certificate(struct codec_json_writer *w, slice der)
     free(coded);
 }
 
-/* Those that the client has sent, or the one chain that vouches for it. */
-static void put_certificates(struct codec_json_writer *w, const struct net_tls *tls, bool verified)
+/* Writes the chain that vouches for the peer. A listener requests a certificate only if it verifies it. */
+static void put_chain(struct codec_json_writer *w, const struct net_tls *tls)
 {
-    codec_json_key(w, verified ? SLICE_LIT("verified_chains") : SLICE_LIT("certs"));
+    codec_json_key(w, SLICE_LIT("verified_chains"));
     codec_json_array(w);
-    if (verified)
-        codec_json_array(w);
+    codec_json_array(w);
     slice der;
-    for (int i = 0; (der = net_tls_peer_der_at(tls, verified, i)).len > 0; i++) {
+    for (int i = 0; (der = net_tls_peer_der_at(tls, true, i)).len > 0; i++) {
         put_certificate(w, der);
         free((void *)(uintptr_t)der.ptr);
     }
-    if (verified)
-        codec_json_array_end(w);
+    codec_json_array_end(w);
     codec_json_array_end(w);
 }
 
@@ -331,7 +334,7 @@ static void put_tls(struct codec_json_writer *w, const struct callout_guest *g)
     codec_json_put_string(w, "version", slice_str(net_tls_version(g->tls)));
     codec_json_put_string(w, "cipher", slice_str(net_tls_cipher(g->tls)));
     if (net_tls_peer_pin(g->tls, pin)) /* it has one */
-        put_certificates(w, g->tls, g->tls_verify);
+        put_chain(w, g->tls);
     codec_json_object_end(w);
 }
 

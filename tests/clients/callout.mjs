@@ -44,6 +44,13 @@ async function serve(nc, issuer, curve, decide) {
     return asked;
 }
 
+// Waits for the service's request with this index, and returns its claims.
+async function requestNumber(asked, index) {
+    for (const until = Date.now() + WAIT_MS; asked.length <= index; await sleep(10))
+        assert(Date.now() < until, `the service got no request ${index}`);
+    return asked[index].nats;
+}
+
 const refused = (peer, options) => assert.rejects(peer.connect(options), /Authorization Violation/);
 
 function configuration(issuer, more = '') {
@@ -133,8 +140,10 @@ async function aNameThatIsOnlySaidCountsForNothing() {
 
 async function theChainOfACertificateIsShown() {
     const issuer = createAccount();
+    const verify = `tls { cert_file: "${certs}/server.pem", key_file: "${certs}/server-key.pem", ca_file: "${certs}/ca.pem", verify: true }`;
     const peer = await Peer.start(`${configuration(issuer)}
-        tls { cert_file: "${certs}/server.pem", key_file: "${certs}/server-key.pem", ca_file: "${certs}/ca.pem", verify: true }`);
+        ${verify}
+        leafnodes { listen: "127.0.0.1:-1", ${verify} }`);
     const tls = { caFile: `${certs}/ca.pem`, certFile: `${certs}/client.pem`, keyFile: `${certs}/client-key.pem` };
     const service = await peer.connect({ user: 'auth', pass: 'auth', tls });
     const asked = await serve(service, issuer, null, () => ({ aud: 'APP', nats: FREE }));
@@ -142,6 +151,10 @@ async function theChainOfACertificateIsShown() {
     const { verified_chains: chains, certs: sent } = asked[0].client_tls ?? asked[0].nats.client_tls;
     assert.equal(sent, undefined);
     assert.deepEqual(chains, [['client', 'ca'].map((name) => readFileSync(`${certs}/${name}.pem`, 'utf8'))]);
+    const leaf = await Peer.start(`leafnodes { remotes: [ { url: "tls://${await peer.addressOf('leafnode connections')}"
+        tls { cert_file: "${tls.certFile}", key_file: "${tls.keyFile}", ca_file: "${tls.caFile}" } } ] }`);
+    assert.deepEqual((await requestNumber(asked, 1)).client_tls.verified_chains, chains);
+    await leaf.close();
     await service.close();
     await peer.close();
     // without verify nobody is asked for a certificate, so none is told of
@@ -179,7 +192,7 @@ async function anAccountHasItsOwnService() {
     const [system, auth, app, other] = [createAccount(), createAccount(), createAccount(), createAccount()];
     const [service, guest, admin] = [createUser(), createUser(), createUser()];
     const authorization = { auth_users: [service.getPublicKey()], allowed_accounts: [app.getPublicKey()] };
-    const sentinel = sign(auth, { sub: guest.getPublicKey(), nats: { bearer_token: true, pub: { deny: ['>'] }, ...FREE } });
+    const sentinel = sign(auth, { sub: guest.getPublicKey(), name: 'kiosk', nats: { tags: ['site:7'], bearer_token: true, pub: { deny: ['>'] }, ...FREE } });
     const preloads = [[system], [auth, { authorization }], [app], [other]].map(([pair, more]) => `${pair.getPublicKey()}: ${accountToken(operator, pair, more)}`);
     const peer = await Peer.start(`operator: ${sign(operator, { sub: operator.getPublicKey(), nats: { system_account: system.getPublicKey(), type: 'operator', version: 2 } })}
         resolver: MEMORY
@@ -187,10 +200,11 @@ async function anAccountHasItsOwnService() {
         default_sentinel: ${sentinel}
         jetstream: enabled
         mqtt { listen: "127.0.0.1:-1" }
+        leafnodes { listen: "127.0.0.1:-1" }
         authorization { timeout: 2 }
         resolver_preload { ${preloads.join('\n')} }`);
     const nc = await peer.connect({ authenticator: creds(service, sign(auth, { sub: service.getPublicKey(), nats: FREE })) });
-    const asked = await serve(nc, auth, null, ({ connect_opts: { user } }) => ({ name: user, by: { app, other, auth }[user], nats: FREE }));
+    const asked = await serve(nc, auth, null, ({ connect_opts: { user } }) => (user ? { name: user, by: { app, other, auth }[user], nats: FREE } : 'no'));
     const login = (user) => ({ authenticator: () => ({ jwt: sentinel, user, pass: 'x' }) });
     for (const [user, pair] of [['app', app], ['auth', auth]]) {
         const client = await peer.connect(login(user));
@@ -214,11 +228,16 @@ async function anAccountHasItsOwnService() {
     const thing = createConnection(port, host);
     thing.on('error', () => {});
     thing.write(mqttConnect('app', sentinel));
-    for (const until = Date.now() + WAIT_MS; asked.length === count; await sleep(10))
-        assert(Date.now() < until, 'nobody asked about the MQTT client');
-    assert.equal(asked.at(-1).nats.connect_opts.jwt, sentinel);
+    assert.equal((await requestNumber(asked, count)).connect_opts.jwt, sentinel);
     assert.equal(asked.at(-1).nats.client_info.type, 'mqtt');
     thing.destroy();
+    // The request describes the JWT that was presented, also for a leaf node that has only the default one.
+    const identity = ({ client_info: info, connect_opts: options }) => [info.user, info.name_tag, info.tags, options.jwt];
+    await refused(peer, { authenticator: () => ({ jwt: sentinel }) });
+    assert.deepEqual(identity(asked.at(-1).nats), [guest.getPublicKey(), 'kiosk', ['site:7'], sentinel]);
+    const leaf = await Peer.start(`leafnodes { remotes: [ { url: "nats-leaf://app:x@${await peer.addressOf('leafnode connections')}" } ] }`);
+    assert.deepEqual(identity(await requestNumber(asked, count + 2)), ['app', 'kiosk', ['site:7'], sentinel]);
+    await leaf.close();
     // the account may take back whom the service let in: one, or everybody
     const boss = await peer.connect({ authenticator: creds(admin, sign(system, { sub: admin.getPublicKey(), nats: FREE })) });
     const revoke = async (who) => {
@@ -236,6 +255,23 @@ async function anAccountHasItsOwnService() {
     assert.match(String(await within(second.closed(), 'the end of everybody')), /Revoked/i);
     await boss.close();
     await nc.close();
+    await peer.close();
+}
+
+async function aPasswordIsNoJwtWithoutAnOperator() {
+    const issuer = createAccount();
+    const peer = await Peer.start(`${configuration(issuer)}\nserver_name: thing\njetstream: enabled\nmqtt { listen: "127.0.0.1:-1" }`);
+    const service = await peer.connect({ user: 'auth', pass: 'auth' });
+    const asked = await serve(service, issuer, null, () => 'no');
+    const [host, port] = (await peer.addressOf('MQTT clients')).split(':');
+    const thing = createConnection(port, host);
+    thing.on('error', () => {});
+    const password = 'secret'.repeat(30);
+    thing.write(mqttConnect('x', password));
+    const { jwt, pass } = (await requestNumber(asked, 0)).connect_opts;
+    assert.deepEqual([jwt, pass], [undefined, password]);
+    thing.destroy();
+    await service.close();
     await peer.close();
 }
 
@@ -273,4 +309,5 @@ await runAll({
     theChainOfACertificateIsShown,
     requestsMayBeSealed,
     anAccountHasItsOwnService,
+    aPasswordIsNoJwtWithoutAnOperator,
 });

@@ -274,7 +274,8 @@ static bool call_out(struct leaf_check *c, bool parked)
         (!ok && c->auth.reason != AUTH_BY_CREDENTIALS) || leaf_nodes_of(f)->options.login_count > 0 ||
         !callout_applies(t, ok ? c->auth.account : NULL, name_of(t, c), &config))
         return false;
-    const struct codec_connect said = {.jwt = o->jwt,
+    const struct codec_connect said = {.jwt =
+                                           c->auth.sentinel ? trust_sentinel_text(accounts_trust(t)) : o->jwt,
                                        .nkey = o->nkey,
                                        .sig = o->sig,
                                        .auth_token = o->auth_token,
@@ -291,6 +292,7 @@ static bool call_out(struct leaf_check *c, bool parked)
                                     .id = f->link.peer.number,
                                     .connection_type = c->request.connection_type,
                                     .tls = f->link.conn.tls,
+                                    .presented = ok ? c->auth.login.user : NULL,
                                     .said = &said,
                                     .proxied = c->auth.proxy[0] != '\0'};
     c->asked = true;
