@@ -268,12 +268,17 @@ static void check_end(struct world *w)
         violate(w, "messages are left in the store");
 }
 
+static void greet(struct world *w)
+{
+    for (struct device *d = w->devices; d < w->devices + ROLES; d++)
+        d->server = (unsigned)sched_below(w->sched, w->count);
+    AWAIT(w, w->devices[METER].greeted && w->devices[FAST].subscribed && w->devices[SLOW].subscribed);
+}
+
 static void play(struct world *w)
 {
     struct device *fast = &w->devices[FAST], *slow = &w->devices[SLOW];
-    for (struct device *d = w->devices; d < w->devices + ROLES; d++)
-        d->server = (unsigned)sched_below(w->sched, w->count);
-    AWAIT(w, w->devices[METER].greeted && fast->subscribed && slow->subscribed);
+    greet(w);
     pass(w, (int64_t)sched_below(w->sched, 40) * SECOND);
     int64_t full_after = draw_paces(w);
     w->is_metering = true;
@@ -289,6 +294,46 @@ static void play(struct world *w)
     AWAIT(w, fast->newest == w->sent && slow->newest == w->sent);
     pass(w, w->fault == NO_FAULT ? 3 * SECOND : 45 * SECOND); /* After a fault, `ack_wait` has to pass. */
     check_end(w);
+}
+
+/* Another stream takes all the room that it gets, on one server or on each. */
+static void fill_with_other_stream(struct world *w)
+{
+    struct sim_client *c = sim_client_new(w->servers[0], true);
+    char request[64];
+    snprintf(request, sizeof request, "{\"name\":\"O\",\"num_replicas\":%u}",
+             sched_below(w->sched, 2) == 0 ? 1 : w->count);
+    sim_client_send(c, "SUB _A.* 1\r\n");
+    if (sim_client_ask(c, "$JS.API.STREAM.CREATE.O", request, "did_create", 5, SECOND) < 0)
+        violate(w, "the other stream was not created");
+    for (unsigned sent = 0; sent < w->limit + w->limit / 4; sent += w->size) {
+        sim_client_send(c, "PUB O %u\r\n%*s\r\n", w->size, (int)w->size, "");
+        step(w);
+    }
+    sim_client_close(c);
+}
+
+/* The slow one stands still with a backlog below half of the store, and something else fills the rest. */
+static void play_crowded(struct world *w)
+{
+    struct device *slow = &w->devices[SLOW];
+    unsigned backlog = w->limit / 100 * (5 + (unsigned)sched_below(w->sched, 35)) / (w->size + OVERHEAD);
+    greet(w);
+    slow->next_at = INT64_MAX;
+    slow->may_be_closed = w->may_reorder = w->is_metering = true;
+    w->devices[METER].pace = STEP;
+    AWAIT(w, w->sent >= backlog);
+    w->is_metering = false;
+    AWAIT(w, w->confirmed == w->sent);
+    fill_with_other_stream(w);
+    inject_fault(w);
+    pass(w, GIVES_WAY);
+    if (count_drops(w) > 0)
+        violate(w, "another stream has displaced queued messages");
+    if (!api_says(w, "$JS.API.STREAM.DELETE.O", "\"success\":true"))
+        violate(w, "the other stream was not deleted");
+    slow->next_at = 0;
+    AWAIT(w, count_missed(w, SLOW) == 0);
 }
 
 static const char *configure(struct world *w, unsigned i)
@@ -328,7 +373,7 @@ const char *mqtt_slow_sim(uint64_t seed, FILE *log)
     w->sched = sim_server_sched(w->servers[0]);
     w->size = SIZE_MAX_DRAWN / 2 + (unsigned)sched_below(w->sched, SIZE_MAX_DRAWN / 2);
     sim_server_run(w->servers[0], 8 * SECOND);
-    play(w);
+    (seed / 24 % 8 == 5 ? play_crowded : play)(w);
     sim_server_free(w->servers[0]);
     return violation[0] == '\0' ? NULL : violation;
 }

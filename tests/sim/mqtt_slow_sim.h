@@ -10,6 +10,9 @@
  * - The publisher is closed only after a fault, or if it fills the store within 45 seconds.
  * - The store is empty at the end.
  *
+ * In an eighth of the seeds, 120 to 143 being the first, the backlog stays below half of the store, and
+ * another stream fills the rest. Nothing may be dropped then.
+ *
  * Single-threaded; the seed determines the run. */
 #ifndef SIM_MQTT_SLOW_SIM_H
 #define SIM_MQTT_SLOW_SIM_H

@@ -397,6 +397,46 @@ static void logins_and_removals_go_on_when_another_stream_has_filled_the_store(v
     }
 }
 
+/* Queues so many messages of 50 kB in a store of 2 MB, which a stream of readings then fills. Returns the
+ * publisher. */
+static struct sim_client *queue_and_fill(const char *limits, int messages)
+{
+    static const uint8_t reading[8 + 20000] = {0x30, 0xa4, 0x9c, 1, 0, 1, 'r'};
+    add_server("", "%s", limits);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    NEED(READINGS(""));
+    struct sim_client *c = log_in(0, 'p', false);
+    for (int i = 0; i < messages; i++)
+        publish(c, TO("t", 1), 'x', 50000);
+    for (int i = 0; i < 100; i++) {
+        sim_client_put(c, slice_make(reading, sizeof reading));
+        sim_server_run(servers[0], SECOND / 2);
+    }
+    return c;
+}
+
+static void another_stream_takes_no_room_from_queues_within_half_of_the_limit(void)
+{
+    static const char *const limits[] = {
+        "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 2M }",
+        JETSTREAM "accounts { A { jetstream { max_file: 2M }, users: [{user: a}] } }\nno_auth_user: a"};
+    for (size_t i = 0; i < 2; i++) {
+        struct sim_client *c = queue_and_fill(limits[i], 10);
+        /* A publisher is refused, and does not wait for room that nothing will make. */
+        sim_client_put(c, SLICE_LIT("\x32\6\0\1t\0\1m"));
+        sim_server_run(servers[0], 2 * SECOND);
+        CU_ASSERT_TRUE(sim_client_is_closed(c));
+        crash();
+        sim_server_run(servers[0], 30 * SECOND);
+        CU_ASSERT_FALSE(has_logged("has dropped"));
+        CU_ASSERT_TRUE(api_says(MESSAGES, "", "\"messages\":11,"));
+        end();
+        queue_and_fill(limits[i], 30); /* Half of the limit holds 19 of them, and the queue's entry. */
+        CU_ASSERT_TRUE(api_says(MESSAGES, "", "\"messages\":20,"));
+        end();
+    }
+}
+
 static void add_member(const char *max_file)
 {
     add_server("",
@@ -739,6 +779,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_full_disk_neither_loses_nor_invents_a_will),
     UNIT_TEST(a_will_of_qos0_follows_the_last_stored_message),
     UNIT_TEST(logins_and_removals_go_on_when_another_stream_has_filled_the_store),
+    UNIT_TEST(another_stream_takes_no_room_from_queues_within_half_of_the_limit),
     UNIT_TEST(an_offline_queue_gives_way_for_the_fullest_replica),
     UNIT_TEST(a_cluster_above_its_limit_drops_the_excess_at_once),
     UNIT_TEST(wills_after_a_crash_do_not_take_a_round_trip_each),

@@ -194,7 +194,7 @@ static void faults_of_fleets_are_found(void)
 /* Each kind of holder on a single server, and a queue whose leader steps down. */
 static void slow_subscribers_give_way_in_a_full_store(void)
 {
-    static const uint64_t seeds[] = {1, 3, 5, 12};
+    static const uint64_t seeds[] = {1, 3, 5, 12, 120, 121};
     for (size_t i = 0; i < sizeof seeds / sizeof seeds[0]; i++)
         CU_ASSERT_PTR_NULL(mqtt_slow_sim(seeds[i], NULL));
 }

@@ -301,6 +301,15 @@ static uint64_t allowance_of(struct queues_share s)
     return s.limit == 0 ? UINT64_MAX : s.usable > 2 * spare ? s.usable - spare : s.usable / 2;
 }
 
+/* Returns the bytes that the stream keeps however other streams grow, which may belong to other accounts. The
+ * queues thus give way to MQTT's own messages, and to others only above half of the limit. A full disk stops
+ * every stream and the Raft logs, so the queues keep nothing there. */
+static uint64_t kept_bytes(const struct queues *t, uint64_t limit, bool is_disk)
+{
+    uint64_t claim = t->term.relief.claim;
+    return is_disk ? 0 : claim < limit / 2 ? claim : limit / 2;
+}
+
 void queues_relieve(struct queues *t)
 {
     struct queues_relief *r = &t->term.relief;
@@ -321,7 +330,13 @@ void queues_relieve(struct queues *t)
     uint64_t allowance = here < allowance_of(smallest) ? here : allowance_of(smallest);
     if (t->now >= r->measure_at || allowance > r->allowance)
         r->allowance = allowance;
-    if (bytes <= r->allowance || t->term.count + t->term.groups == 0)
+    if (bytes <= r->allowance || !r->has_claim)
+        r->claim = bytes;
+    r->has_claim = true;
+    uint64_t kept =
+        allowance == here ? kept_bytes(t, room.limit, room.is_disk) : kept_bytes(t, smallest.limit, false);
+    uint64_t target = r->allowance > kept ? r->allowance : kept;
+    if (bytes <= target || t->term.count + t->term.groups == 0)
         return;
     uint64_t held = yielding_bytes(t);
     if (held <= (allowance == here ? negligible(room) : smallest.limit / NEGLIGIBLE)) {
@@ -331,7 +346,7 @@ void queues_relieve(struct queues *t)
     if ((config->num_replicas > 1 || room.is_disk) && t->now >= r->measure_at)
         r->measure_at = t->now + (room.is_disk ? DISK_DELAY : USAGE_DELAY);
     r->next_at = t->now + ROUND_PAUSE;
-    start_round(t, bytes - r->allowance + r->allowance / NEGLIGIBLE, 1 + held / bytes);
+    start_round(t, bytes - target + target / NEGLIGIBLE, 1 + held / bytes);
 }
 
 bool queues_make_room(struct queues *t, uint64_t bytes)
@@ -344,7 +359,8 @@ bool queues_make_room(struct queues *t, uint64_t bytes)
         stream_config(t->stream)->retention != RETENTION_INTEREST)
         return false;
     /* With more room than this, queues_relieve does nothing. */
-    bool relieves = room.free < room.limit / NEARLY_FULL && room.free < stream_bytes(t);
+    bool relieves = room.free < room.limit / NEARLY_FULL && room.free < stream_bytes(t) &&
+                    stream_bytes(t) > kept_bytes(t, room.limit, room.is_disk);
     bool is_counted = t->term.indexed >= stream_last_proposed(t->stream);
     return !is_counted || t->term.relief.dropping || t->now < t->term.relief.measure_at ||
            (relieves && yielding_bytes(t) > negligible(room));

@@ -181,6 +181,8 @@ struct queues_term {
     bool incomplete;      /* The replies to pings ask for queues to be restored from the session records. */
     struct queues_relief {
         uint64_t allowance; /* the bytes that the stream may have */
+        uint64_t claim;     /* its size when it was last within the allowance, or when the term began */
+        bool has_claim;
         int64_t measure_at, next_at;
         bool dropping;
         uint8_t victim[QUEUE_NAME];
