@@ -1,4 +1,4 @@
-/* Catch-ups and repairs over a narrow link end, and send little twice. All times are virtual. */
+/* Catch-ups, repairs and mirrors over a narrow link end, and send little twice. All times are virtual. */
 #include "sim/cluster_rig.h"
 #include "store/files.h"
 #include "unit.h"
@@ -109,7 +109,41 @@ static void a_replica_with_a_lost_file_waits_for_slow_peers(void)
     rig_close(&rig);
 }
 
+/* One message takes longer than three heartbeats of a mirror's consumer. Each server gets one mirror. */
+static void a_mirror_copies_messages_that_take_many_seconds(void)
+{
+    enum { MESSAGES = 8, LARGE = 900 * KIB };
+    for (int64_t seconds = 5; seconds <= 11; seconds += 6) {
+        char subject[64], body[128];
+        unsigned order[RIG_SERVERS_MAX];
+        rig_open_with(&rig, 1, 3, "", "ping_max: 100,"); /* PINGs wait behind the messages too. */
+        rig.noise = true;
+        CU_ASSERT_FATAL(rig_await(&rig, LEADER, "$JS.API.STREAM.CREATE.S",
+                                  "{\"name\":\"S\",\"subjects\":[\"s.>\"]}", "\"created\""));
+        CU_ASSERT_EQUAL_FATAL(rig_replicas(&rig, LEADER, order), 1);
+        for (unsigned m = 0; m < rig.count; m++) {
+            snprintf(subject, sizeof subject, "$JS.API.STREAM.CREATE.M%u", m);
+            snprintf(body, sizeof body, "{\"name\":\"M%u\",\"mirror\":{\"name\":\"S\"}}", m);
+            CU_ASSERT_FATAL(rig_await(&rig, LEADER, subject, body, "\"created\""));
+        }
+        rig_narrow(&rig, order[1], LARGE / seconds);
+        uint64_t before = rig_carried(&rig, order[1]);
+        CU_ASSERT_FATAL(rig_publish(&rig, order[0], 1, MESSAGES, 1, LARGE));
+        rig_run(&rig, 3 * MESSAGES * seconds * RIG_SECOND);
+        for (unsigned m = 0; m < rig.count; m++) {
+            snprintf(subject, sizeof subject, "$JS.API.STREAM.INFO.M%u", m);
+            CU_ASSERT(rig_expect(&rig, order[0], subject, "", "\"messages\":8,"));
+        }
+        uint64_t carried = rig_carried(&rig, order[1]) - before;
+        printf("%llu KiB crossed for %d KiB\n", (unsigned long long)(carried / KIB),
+               (int)(MESSAGES * LARGE / KIB));
+        CU_ASSERT(carried > MESSAGES * LARGE && carried < 2 * MESSAGES * LARGE);
+        rig_close(&rig);
+    }
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_mirror_copies_messages_that_take_many_seconds),
     UNIT_TEST(a_replica_with_a_lost_file_waits_for_slow_peers),
     UNIT_TEST(a_catch_up_keeps_what_is_in_flight_through_stalls),
     UNIT_TEST(a_catch_up_ends_beside_live_traffic),

@@ -539,6 +539,42 @@ static void test_a_renamed_consumer_is_deleted_after_a_restart(void)
     stop(&w);
 }
 
+/* Passes so many seconds with a turn in each tenth. */
+static void pass_seconds(struct world *w, int seconds)
+{
+    for (int i = 0; i < 10 * seconds; i++) {
+        w->rig.now += SECOND / 10;
+        turn(w);
+    }
+}
+
+/* A mirror that waits longer serves no direct gets meanwhile. */
+static void test_the_timeout_follows_recent_pauses(void)
+{
+    struct world w;
+    unsigned seq = 1;
+    start(&w, MIRROR, "memory");
+    grant(&w, "c", 1);
+    await_request(&w); /* The first message takes more than three seconds. */
+    grant(&w, "d", 1);
+    unsigned requests = w.requests;
+    for (; seq <= 3; seq++) {
+        pass_seconds(&w, 5);
+        CU_ASSERT_FALSE(sourcing_caught_up(w.sourcing));
+        deliver(&w, "d", 1, seq, seq);
+        CU_ASSERT_TRUE(sourcing_caught_up(w.sourcing));
+    }
+    for (; seq <= 40; seq++) {
+        pass_seconds(&w, 1);
+        deliver(&w, "d", 1, seq, seq);
+    }
+    state_is(&w, "40 1 40");
+    CU_ASSERT_EQUAL(w.requests, requests);
+    pass_seconds(&w, 4);
+    CU_ASSERT_EQUAL(w.requests, requests + 1);
+    stop(&w);
+}
+
 int main(int argc, char **argv)
 {
     static const struct unit_test tests[] = {
@@ -559,6 +595,7 @@ int main(int argc, char **argv)
         UNIT_TEST(test_mirror_skips_only_what_was_acknowledged),
         UNIT_TEST(test_mirror_warns_of_a_durable_consumer_that_expires),
         UNIT_TEST(test_first_retry_comes_soon),
+        UNIT_TEST(test_the_timeout_follows_recent_pauses),
     };
     return unit_run("source_engine", tests, sizeof(tests) / sizeof(tests[0]), argc, argv);
 }

@@ -319,6 +319,7 @@ static void take_heartbeat(struct upstream *in, slice hdr, int64_t now)
 bool upstream_receive(struct upstream *in, const struct sourcing_msg *l, int64_t now)
 {
     struct codec_ack_reply r;
+    upstream_note_pause(in, now);
     in->last_received = now;
     if (l->data.len == 0 && slice_starts(l->hdr, SLICE_LIT("NATS/1.0 100 "))) {
         if (l->reply.len > 0)

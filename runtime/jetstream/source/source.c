@@ -527,9 +527,32 @@ static void report_problem(struct upstream *in, int64_t now)
     in->reported = problem != NULL || (in->reported && in->lag > 0);
 }
 
+void upstream_note_pause(struct upstream *in, int64_t now)
+{
+    int64_t pause = now - in->last_received;
+    int64_t doubled = pause < MOST / 2 ? 2 * pause : MOST, decayed = in->allowed_pause - pause / 4;
+    in->allowed_pause = doubled > decayed ? doubled : decayed;
+}
+
+/* Heartbeats wait behind messages, so a narrow link is silent for as long as it needs for one of them. A new
+ * consumer would send that message again. */
+static void check_silence(struct upstream *in, int64_t now)
+{
+    int64_t usual = in->config->has_consumer ? DURABLE_SILENCE : SILENCE, silence = now - in->last_received;
+    if (silence < usual) {
+        in->at = in->last_received + usual;
+        superseded_delete(in);
+    } else if (silence < in->allowed_pause) {
+        in->near = false;
+        in->at = now + SECOND;
+    } else {
+        upstream_note_pause(in, now);
+        upstream_retry(in, false, now);
+    }
+}
+
 static void look_after(struct upstream *in, int64_t now)
 {
-    int64_t silence = in->config->has_consumer ? DURABLE_SILENCE : SILENCE;
     upstream_record(in);
     upstream_confirm(in);
     if (in->at > now)
@@ -540,11 +563,8 @@ static void look_after(struct upstream *in, int64_t now)
         upstream_request_consumer(in, now);
     } else if (in->state == UPSTREAM_REQUESTING) {
         upstream_on_timeout(in, now);
-    } else if (now - in->last_received >= silence) {
-        upstream_retry(in, false, now);
     } else {
-        in->at = in->last_received + silence;
-        superseded_delete(in);
+        check_silence(in, now);
     }
 }
 

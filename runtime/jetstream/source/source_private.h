@@ -122,6 +122,7 @@ struct upstream {
     bool has_backlog;          /* the origin had further messages for it when it last sent or offered one */
     bool near;                 /* it is close to the origin's end */
     int64_t last_received;     /* time of the last reply, message or heartbeat, or STORE_TIME_NONE */
+    int64_t allowed_pause;     /* a shorter silence does not end its consumer; see upstream_note_pause */
     int64_t attached_at;       /* when it last got its consumer, by the origin's clock */
     int64_t began;             /* when the upstream was created */
     struct codec_out identity; /* of the origin that was last accepted; may be empty */
@@ -342,6 +343,9 @@ void upstream_retry(struct upstream *, bool failed, int64_t now);
 void upstream_pause(struct upstream *, int64_t now);
 /* Like upstream_retry without the usual delay, after the origin has asked for a new consumer. */
 void upstream_renew(struct upstream *, int64_t now);
+/* Records the time since `last_received`, which a delivery, heartbeat or timeout ends. Later pauses may be
+ * twice as long, up to two minutes. That allowance shrinks by a second for every four of shorter pauses. */
+void upstream_note_pause(struct upstream *, int64_t now);
 /* Returns a fresh tag for a subscription. */
 uint32_t upstream_tag(struct upstream *);
 /* Ends the subscription, if there is one, and sets it to NULL. */
