@@ -299,10 +299,14 @@ static void an_eviction_for_a_schedule_is_logged(void)
 }
 
 static const struct unit_test tests[] = {
-    UNIT_TEST(a_limit_that_removes_a_job_is_logged),     UNIT_TEST(a_requested_removal_is_not_logged),
-    UNIT_TEST(jobs_that_expire_in_an_outage_are_logged), UNIT_TEST(what_a_new_origin_drops_is_logged),
-    UNIT_TEST(what_a_new_retention_drops_is_logged),     UNIT_TEST(a_copy_that_gives_up_a_backlog_is_logged),
+    UNIT_TEST(a_limit_that_removes_a_job_is_logged),
+    UNIT_TEST(a_requested_removal_is_not_logged),
+    UNIT_TEST(jobs_that_expire_in_an_outage_are_logged),
+    UNIT_TEST(what_a_new_origin_drops_is_logged),
+    UNIT_TEST(what_a_new_retention_drops_is_logged),
+    UNIT_TEST(a_copy_that_gives_up_a_backlog_is_logged),
     UNIT_TEST(a_copy_that_is_cut_off_and_deleted_is_logged),
-    UNIT_TEST(a_marker_without_room_is_logged),          UNIT_TEST(an_eviction_for_a_schedule_is_logged),
+    UNIT_TEST(a_marker_without_room_is_logged),
+    UNIT_TEST(an_eviction_for_a_schedule_is_logged),
 };
 UNIT_MAIN("Loss warnings", tests)
