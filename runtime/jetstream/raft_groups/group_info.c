@@ -105,7 +105,8 @@ static void describe(const struct js_cluster *c, const struct raft_group *g, raf
         out->current = true;
     } else if (find_status(raft_node_raft(raft_group_node(g)), id, &s)) {
         out->active = s.last_heard > 0 ? raft_group_now(g) - s.last_heard : 0;
-        out->current = !out->offline && s.current && out->active <= RAFT_QUORUM_CHECK;
+        bool has_stopped = p != NULL && !p->online; /* In lame duck mode a server is offline, but follows. */
+        out->current = !has_stopped && s.current && out->active <= RAFT_QUORUM_CHECK;
         out->lag = s.lag;
     }
     if (p != NULL) {
