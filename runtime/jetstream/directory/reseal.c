@@ -63,7 +63,7 @@ static enum store_rc reseal_below(const struct resealing *p, const char *dir, co
     return rc == STORE_NOT_FOUND ? STORE_OK : rc;
 }
 
-/* The stream's own key goes first. A server then does not open the stream until the move is complete. */
+/* The stream's own key goes first, so that no server opens a stream that is half moved to another account. */
 enum store_rc reseal_stream(const struct store_root *r, const struct asset_name *name, slice account)
 {
     const struct resealing *p = &(struct resealing){r, name->account, account};

@@ -111,7 +111,8 @@ static struct replica_config *describe_replica(const struct js_clustered *c, str
         .peer_count = peers->count + lingers,
         .memory = g->store == STORE_MEMORY,
         .fresh = is_new && (restores || !learner),
-        /* A founder that was rolled back may have run for an older assignment before; see raft/rollback.c. */
+        /* Only a preferred member begins in term 1. If the assignment is recovered, a restored disk may have
+         * lost an earlier log of this group, whose terms must not be used again (raft/rollback.c). */
         .preferred = is_new && fresh && slice_eq(g->has_desired ? g->desired.preferred : g->preferred, self),
         .learner = learner};
     return replica;
