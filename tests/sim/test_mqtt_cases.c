@@ -757,6 +757,68 @@ static void a_source_gets_the_acknowledged_messages_of_a_cluster_after_an_outage
     end();
 }
 
+/* Subscribes as the session "s", and appends a PUB with a copy of the request that has created its queue. */
+static void subscribe_and_copy_open(struct byte_buf *copy)
+{
+    char subject[64], size[16], line[128];
+    struct sim_client *tap = sim_client_new(servers[0], true);
+    sim_client_send(tap, "SUB $MQTT.queues.*.open 1\r\n");
+    sim_client_sync(tap);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    const char *text = sim_client_text(tap), *message = strstr(text, "MSG ");
+    NEED(message != NULL && sscanf(message, "MSG %63s 1 %*s %15s", subject, size) == 2);
+    snprintf(line, sizeof line, "PUB %s _A.1 %s\r\n", subject, size);
+    buf_slice(copy, slice_str(line));
+    slice body = slice_from(sim_client_received(tap), (size_t)(strchr(message, '\n') + 1 - text));
+    buf_slice(copy, slice_first(body, strtoul(size, NULL, 10) + 2));
+    sim_client_close(tap);
+}
+
+static void end_session_by_clean_start(unsigned server)
+{
+    struct sim_client *c = sim_peer_new(servers[server], MQTT_PORT);
+    NEED(exchange(c, SLICE_LIT("\x10\x0d\0\4MQTT\4\2\0\0\0\1s"), SLICE_LIT("\x20\2\0\0")));
+    sim_client_close(c);
+    sim_server_run(servers[0], 5 * SECOND);
+}
+
+static void a_delayed_open_does_not_bring_a_deleted_queue_back(void)
+{
+    struct byte_buf open = {0};
+    grow_to(3);
+    subscribe_and_copy_open(&open);
+    end_session_by_clean_start(1);
+    for (int attempt = 0; attempt < 2; attempt++) {
+        struct sim_client *c = sim_client_new(servers[0], true);
+        sim_client_send(c, "SUB _A.* 1\r\n");
+        sim_client_put(c, buf_view(&open));
+        sim_server_run(servers[0], SECOND);
+        CU_ASSERT_PTR_NOT_NULL(strstr(sim_client_text(c), "queue not found"));
+        sim_client_close(c);
+    }
+    publish(log_in(2, 'p', false), TO("t", 1), 'x', 1);
+    CU_ASSERT_TRUE(api_says(MESSAGES, "", "\"messages\":0,"));
+    buf_free(&open);
+    end();
+}
+
+static void a_deleted_queue_can_be_created_after_the_records_have_begun_again(void)
+{
+    add_server("", JETSTREAM);
+    for (int round = 0; round < 20; round++) {
+        subscribe_and_leave(0, 's', SUBSCRIBE_T);
+        end_session_by_clean_start(0);
+    }
+    NEED(api_says("$JS.API.STREAM.DELETE.$MQTT_sess", "", "\"success\":true"));
+    NEED(api_says("$JS.API.STREAM.CREATE.$MQTT_sess",
+                  "{\"name\":\"$MQTT_sess\",\"subjects\":[\"$MQTT.sess.>\"],\"max_msgs_per_subject\":1}",
+                  "\"did_create\":true"));
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    publish(log_in(0, 'p', false), TO("t", 1), 'x', 1);
+    CU_ASSERT_TRUE(receives(log_in(0, 's', true), "x"));
+    end();
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(three_servers_survive_each_one),
     UNIT_TEST(a_leaf_node_uses_the_size_of_its_hub),
@@ -764,6 +826,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_full_disk_acknowledges_no_qos2_message),
     UNIT_TEST(no_failed_allocation_loses_a_qos2_message),
     UNIT_TEST(a_late_transfer_keeps_the_newer_session),
+    UNIT_TEST(a_delayed_open_does_not_bring_a_deleted_queue_back),
+    UNIT_TEST(a_deleted_queue_can_be_created_after_the_records_have_begun_again),
     UNIT_TEST(a_member_asks_again_for_the_consumer_of_its_group),
     UNIT_TEST(the_limit_of_a_queue_applies_from_the_disconnect),
     UNIT_TEST(a_publisher_that_is_far_ahead_of_the_disk_is_not_read),

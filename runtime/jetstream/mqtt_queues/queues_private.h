@@ -190,6 +190,14 @@ struct queues_term {
     } relief;
 };
 
+/* The fence with which a queue was deleted. */
+struct queue_tombstone {
+    uint8_t name[QUEUE_NAME];
+    uint64_t fence;
+};
+
+enum { QUEUE_TOMBSTONES = 1024 };
+
 struct queues {
     struct stream_holder holder; /* first */
     struct stream *stream;
@@ -205,6 +213,8 @@ struct queues {
     int64_t now, evicts_from;
     int64_t budget; /* what is left of this turn, in messages */
     struct queues_term term;
+    struct queue_tombstone
+        tombstones[QUEUE_TOMBSTONES]; /* by the hash of the name; a collision replaces one */
     char address[sizeof QUEUES_ADDRESS + QUEUE_NAME];
 };
 

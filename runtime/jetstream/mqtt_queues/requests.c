@@ -1,6 +1,7 @@
 /* The requests of wire.h, and the links and readers that they create. */
 #include "jetstream/mqtt_queues/queues_private.h"
 
+#include "base/hash.h"
 #include "codec/bytes.h"
 #include "codec/sink.h"
 
@@ -181,6 +182,35 @@ void queues_expire_links(struct queues *t)
     table_sweep(&t->term.links, keep_link, t);
 }
 
+/* ---- deleted queues ---- */
+
+static struct queue_tombstone *tombstone_slot(struct queues *t, slice name)
+{
+    return &t->tombstones[hash_bytes(name, t->seed) % QUEUE_TOMBSTONES];
+}
+
+static void note_deletion(struct queues *t, slice name, uint64_t fence)
+{
+    struct queue_tombstone *slot = tombstone_slot(t, name);
+    if (fence > slot->fence || !slice_eq(name, slice_make(slot->name, QUEUE_NAME)))
+        slot->fence = fence;
+    memcpy(slot->name, slice_ptr(name), QUEUE_NAME);
+}
+
+/* Returns whether the request's record is no newer than the queue's deletion. Its server has then lost the
+ * session, and no record would name the queue that it creates. The next higher fence passes, because a server
+ * that can still save has the session, and $MQTT_sess has begun again. A restore has fence 0, and checks the
+ * record itself. */
+static bool precedes_deletion(struct queues *t, const struct queue_spec *spec)
+{
+    struct queue_tombstone *slot = tombstone_slot(t, spec->name);
+    if (spec->fence == 0 || spec->fence > slot->fence ||
+        !slice_eq(spec->name, slice_make(slot->name, QUEUE_NAME)))
+        return false;
+    slot->fence = spec->fence;
+    return true;
+}
+
 /* ---- the verbs ---- */
 
 static void answer_open(struct queues *t, const struct queue *q, const struct queue_spec *spec, slice to,
@@ -248,7 +278,7 @@ static void on_open(struct queues *t, const struct stream_message *m)
     bool creates = q == NULL || q->session != spec.session;
     if (q != NULL && spec.fence < q->fence)
         refuse(t, m->reply, QUEUE_FENCED, "the session was taken over", q->fence);
-    else if (creates && !spec.may_create)
+    else if (creates && (!spec.may_create || precedes_deletion(t, &spec)))
         refuse(t, m->reply, QUEUE_MISSING, "queue not found", 0);
     else
         open_queue(t, &spec, m->reply, creates);
@@ -287,6 +317,7 @@ static void on_delete(struct queues *t, const struct stream_message *m)
     } else if (!q->deleted && fence < q->fence) {
         refuse(t, m->reply, QUEUE_FENCED, "the session was taken over", q->fence);
     } else {
+        note_deletion(t, name, fence != UINT64_MAX ? fence : q->fence);
         queue_log_drops(t, q);
         queue_clear(t, q);
         queue_write(t, q);
