@@ -442,6 +442,23 @@ static slice without_share(slice nats, const char *text, bool import)
     return json_with(nats, list, left);
 }
 
+/* Appends an import. If the list has it already, a token renews that import, which keeps its other fields. */
+static slice with_import(slice imports, slice import)
+{
+    static const char *const identity[] = {"account", "subject", "type"};
+    slice token = json_member(import, "token"), all = SLICE_LIT("[]");
+    bool renewed = false;
+    for (struct json_walk w = json_walk_of(imports); json_next(&w);) {
+        bool renews = token.len > 0;
+        for (size_t i = 0; i < sizeof identity / sizeof identity[0]; i++)
+            renews =
+                renews && slice_eq(json_get_text(w.value, identity[i]), json_get_text(import, identity[i]));
+        all = json_append(all, renews ? json_with(w.value, "token", token) : w.value);
+        renewed |= renews;
+    }
+    return renewed ? all : json_append(imports, import);
+}
+
 static slice apply_account(const struct call *c, slice nats, const struct given *g)
 {
     static const char *const limits[] = {"conn", "payload", "subs", "disk_storage", "mem_storage"};
@@ -464,8 +481,8 @@ static slice apply_account(const struct call *c, slice nats, const struct given 
         g->id == OPT_EXPORT_STREAM || g->id == OPT_IMPORT_STREAM ? CLAIM_STREAM : CLAIM_SERVICE;
     const char *list = import ? "imports" : "exports";
     return json_with(nats, list,
-                     json_append(json_member(nats, list),
-                                 import ? import_of(c, g->value, type) : export_of(c, g->value, type)));
+                     import ? with_import(json_member(nats, list), import_of(c, g->value, type))
+                            : json_append(json_member(nats, list), export_of(c, g->value, type)));
 }
 
 /* An export that replaces one with revocations gets them, because the old tokens would fit it too. */

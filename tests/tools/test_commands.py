@@ -887,6 +887,10 @@ def test_least_privilege(p):
     creds("account A --remove-export find --export-service find --private")
     creds("push A")
     assert "no responders" in ask("B", NO_REPLY)
+    (p.dir / "b.jwt").write_text(creds("activate A B find"))
+    creds("account B --import-service A:find --token b.jwt")
+    creds("push B")
+    assert ask("B") == "x\n"
     (p.dir / "A/account.jwt").write_text(stale)
     for _ in range(4):  # Each edit adds at least a second to the issue time.
         creds("account A --connections 9")
