@@ -469,6 +469,25 @@ static void a_forbidden_filter_has_a_limit_of_its_own(void)
     }
 }
 
+static void new_permissions_that_cut_a_backlog_are_logged(void)
+{
+    for (int variant = 0; variant < 3; variant++) {
+        bool has_backlog = variant > 0, restarts = variant == 2;
+        add_server("", JETSTREAM USER_DENIED, "?");
+        subscribe_and_leave(0, 's', SLICE_LIT("\x82\6\0\1\0\1+\1"));
+        if (has_backlog)
+            publish_allowed_and_forbidden(log_in(0, 'p', false));
+        *strchr(config, '?') = 'u';
+        if (restarts)
+            crash();
+        else
+            NEED(sim_server_reload(servers[0], config));
+        CU_ASSERT_TRUE(receives(log_in(0, 's', true), has_backlog ? "12" : ""));
+        CU_ASSERT_EQUAL(has_logged("session \"s\" has new permissions, and drops"), has_backlog);
+        end();
+    }
+}
+
 static void a_queue_that_is_made_without_its_client_keeps_to_the_permissions(void)
 {
     for (int converts = 0; converts < 2; converts++) {
@@ -852,6 +871,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_shared_message_waits_for_a_member_that_takes_its_size),
     UNIT_TEST(a_pubrel_that_is_repeated_after_a_reconnect_succeeds),
     UNIT_TEST(a_forbidden_filter_has_a_limit_of_its_own),
+    UNIT_TEST(new_permissions_that_cut_a_backlog_are_logged),
     UNIT_TEST(a_queue_that_is_made_without_its_client_keeps_to_the_permissions),
     UNIT_TEST(a_wide_filter_is_refused_if_its_queue_cannot_have_the_rules),
     UNIT_TEST(a_new_store_is_not_searched_for_lost_queues),

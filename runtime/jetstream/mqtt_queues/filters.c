@@ -2,6 +2,8 @@
 #include "jetstream/mqtt_queues/queues_private.h"
 
 #include "account/read_rules.h"
+#include <midge/quote.h>
+#include <stdio.h>
 #include "codec/bytes.h"
 #include <midge/subject.h>
 
@@ -162,18 +164,42 @@ static bool replace_filters(struct queues *t, struct queue *q, const struct queu
     return true;
 }
 
+/* Warns before a queue is counted again under other rules. A reload can do that to a whole fleet, so the log
+ * names one session for each tick. */
+static void warn_of_new_rules(struct queues *t, const struct queue *q)
+{
+    char id[6 * QUEUE_LABEL_MAX], line[sizeof id + 200];
+    struct codec_out quoted = codec_out_on(id, sizeof id);
+    bool may_have_messages = queue_messages(q) + q->withheld.messages > 0 || q->count_from != 0 ||
+                             t->term.indexed < stream_visible(t->stream);
+    if (!may_have_messages || t->now < t->term.warn_of_rules_at)
+        return;
+    t->term.warn_of_rules_at = t->now + QUEUES_TICK;
+    codec_quote(&quoted, q->label);
+    snprintf(
+        line, sizeof line,
+        "session %.*s has new permissions, and drops any queued messages that they forbid; other sessions "
+        "may do the same",
+        (int)quoted.len, id);
+    t->sink.warn(t->sink.ctx, line);
+}
+
 bool queue_configure(struct queues *t, struct queue *q, const struct queue_spec *spec)
 {
     struct byte_reader r = byte_reader_of(spec->filters);
     struct queue_filter_spec f;
     size_t kept = 0;
-    bool other_messages = false, other_rules = !q->deleted && !slice_eq(q->rules, spec->rules);
+    bool other_text = !q->deleted && !slice_eq(q->rules, spec->rules);
+    bool other_messages = false, other_rules = other_text, may_narrow = false;
     while (queue_filter_next(&r, &f)) {
         const struct queue_filter *old = queue_filter_find(q, &f);
         kept += old != NULL;
         other_messages |= old == NULL && takes_position(q, &f);
         other_rules |= old != NULL && (old->restricted != f.restricted || old->paused != f.paused);
+        may_narrow |= old != NULL && f.restricted && (other_text || !old->restricted);
     }
+    if (may_narrow)
+        warn_of_new_rules(t, q);
     other_messages |= other_rules || kept != q->filter_count;
     bool changed = q->deleted || other_rules || kept != q->filter_count || kept != spec->filter_count;
     q->session = spec->session;

@@ -164,7 +164,7 @@ struct queues_term {
     struct byte_buf obsolete; /* sequences of entries and expired messages to remove */
     struct byte_buf released; /* sequences of shared messages that retention has yet to check */
     struct queue_limits limits;
-    int64_t tick_at, release_at, retry_at, audit_at, warn_at, forget_at;
+    int64_t tick_at, release_at, retry_at, audit_at, warn_at, warn_of_rules_at, forget_at;
     uint64_t entries, entry_bytes; /* the entries in the stream; the sum of the queues' `entry_size` */
     uint64_t oldest;               /* no message of a topic has a lower sequence */
     uint64_t evicting; /* the last message that the stream's limits have taken, until it has left; or 0 */
