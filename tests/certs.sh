@@ -5,6 +5,7 @@
 #   ca.pem                       the authority that servers and clients trust
 #   server.pem, server-key.pem   localhost and 127.0.0.1
 #   peer.pem                     the same for servers that call each other: it is a client, too
+#   named.pem, addressed.pem     like peer, but only for localhost, and only for 127.0.0.1
 #   client.pem                   CN=client, no alternative names
 #   email.pem, dns.pem, uri.pem  one alternative name each: derek@example.com, app.example.com, spiffe://example.com/app
 #   dn.pem                       subject O=Acme, OU=Ops, CN=bob
@@ -68,6 +69,8 @@ certificate client ca "/CN=client" clientAuth ""
 
 make_others() {
     authority other-ca "another authority"
+    certificate named ca "/CN=named" serverAuth,clientAuth "DNS:localhost"
+    certificate addressed ca "/CN=addressed" serverAuth,clientAuth "IP:127.0.0.1"
     certificate email ca "/CN=email" clientAuth "email:derek@example.com"
     certificate dns ca "/CN=dns" clientAuth "DNS:app.example.com"
     certificate uri ca "/CN=uri" clientAuth "URI:spiffe://example.com/app"

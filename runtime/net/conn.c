@@ -4,6 +4,7 @@
 #include "net/direct.h"
 #include "net/layer.h"
 #include "net/tls.h"
+#include "net/tls_dial.h"
 #include "net/walk.h"
 
 #include <errno.h>
@@ -384,7 +385,8 @@ void net_conn_sink(struct net_conn *c, struct body *b, size_t at)
     c->sink_at = at;
 }
 
-static void begin_tls(struct net_conn *c, struct net_tls_context *ctx, slice first, const char *server)
+static void begin_tls(struct net_conn *c, struct net_tls_context *ctx, slice first, const char *server,
+                      const char *address)
 {
     c->tls_next = NULL;
     if (c->tls != NULL)
@@ -394,6 +396,8 @@ static void begin_tls(struct net_conn *c, struct net_tls_context *ctx, slice fir
         c->handler->secured(c, "out of memory");
         return;
     }
+    if (address != NULL)
+        net_tls_allow_address(c->tls, address);
     handshake(c);
 }
 
@@ -409,13 +413,20 @@ void net_conn_tls(struct net_conn *c, struct net_tls_context *ctx, slice first)
         keep(c, first);
         return;
     }
-    begin_tls(c, ctx, first, NULL);
+    begin_tls(c, ctx, first, NULL, NULL);
 }
 
 void net_conn_tls_dial(struct net_conn *c, struct net_tls_context *ctx, slice first, const char *server)
 {
     net_direct_end(c);
-    begin_tls(c, ctx, first, server);
+    begin_tls(c, ctx, first, server, NULL);
+}
+
+void net_conn_tls_dial_address(struct net_conn *c, struct net_tls_context *ctx, slice first, const char *name,
+                               const char *address)
+{
+    net_direct_end(c);
+    begin_tls(c, ctx, first, name, address);
 }
 
 /* ---- writing ---- */
@@ -621,7 +632,7 @@ static void begin_waiting_tls(struct net_conn *c)
     size_t len = c->spill_len;
     c->spill = NULL;
     c->spill_len = 0;
-    begin_tls(c, c->tls_next, slice_make(first, len), NULL);
+    begin_tls(c, c->tls_next, slice_make(first, len), NULL, NULL);
     free(first);
 }
 

@@ -1,4 +1,5 @@
 #include "net/addr.h"
+#include "net/tls_dial.h"
 #include "net/tls_private.h"
 
 #include <assert.h>
@@ -162,6 +163,11 @@ struct net_tls *net_tls_new(struct net_conn *c, struct net_tls_context *ctx, sli
     t->outer = c->tls;
     t->throttled = server == NULL && t->ctx->rate_limit > 0 && !within_rate(t->ctx, c->loop->now);
     return t;
+}
+
+void net_tls_allow_address(struct net_tls *t, const char *address)
+{
+    snprintf(t->address, sizeof t->address, "%s", address);
 }
 
 struct net_tls *net_tls_new_on(const struct net_tls_transport *transport, struct net_tls *outer,

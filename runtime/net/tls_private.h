@@ -2,6 +2,7 @@
 #ifndef NET_TLS_PRIVATE_H
 #define NET_TLS_PRIVATE_H
 
+#include "net/addr.h"
 #include "net/tls.h"
 #include <openssl/ssl.h>
 #include <pthread.h>
@@ -50,6 +51,8 @@ struct net_tls {
     char *server;            /* whom we have called; NULL: we are the server */
     char *refusal;           /* why the peer's certificate was refused, or NULL */
     struct tls_aside *aside; /* its handshake is made beside the loop; NULL: on it, or it is done */
+    /* The certificate may have this IP address in place of `server`. It is empty if only `server` counts. */
+    char address[NET_ADDR_TEXT];
 };
 
 /* A reference to the newest that takes its place. */

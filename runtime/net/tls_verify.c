@@ -50,6 +50,8 @@ static void add_reason(struct net_tls *t, X509_STORE_CTX *store, int error, BIO 
         break;
     case X509_V_ERR_HOSTNAME_MISMATCH:
         BIO_printf(out, "certificate is not valid for %s", t->server);
+        if (t->address[0] != '\0')
+            BIO_printf(out, " or %s", t->address);
         break;
     default:
         BIO_puts(out, X509_verify_cert_error_string(error));
@@ -321,21 +323,23 @@ static int judge_use(X509_STORE_CTX *store, uint32_t use)
 }
 
 /* Go looks at the alternative names alone. */
-static int judge_name(X509_STORE_CTX *store, const char *server)
+static int judge_name(X509_STORE_CTX *store, const struct net_tls *t)
 {
-    bool good = net_tls_name_matches(X509_STORE_CTX_get0_cert(store), server);
+    X509 *certificate = X509_STORE_CTX_get0_cert(store);
+    bool good = net_tls_name_matches(certificate, t->server) ||
+                (t->address[0] != '\0' && net_tls_name_matches(certificate, t->address));
     return good ? X509_V_OK : X509_V_ERR_HOSTNAME_MISMATCH;
 }
 
-static int judge_peer(X509_STORE_CTX *store, const char *server)
+static int judge_peer(X509_STORE_CTX *store, const struct net_tls *t)
 {
     X509_STORE_CTX_set_verify_cb(store, rebuild_chain);
     if (X509_verify_cert(store) != 1)
         return simplify(X509_STORE_CTX_get_error(store));
     if (!issuers_are_authorities(store))
         return X509_V_ERR_INVALID_CA;
-    int error = judge_use(store, server != NULL ? XKU_SSL_SERVER : XKU_SSL_CLIENT);
-    return error == X509_V_OK && server != NULL ? judge_name(store, server) : error;
+    int error = judge_use(store, t->server != NULL ? XKU_SSL_SERVER : XKU_SSL_CLIENT);
+    return error == X509_V_OK && t->server != NULL ? judge_name(store, t) : error;
 }
 
 /* The error that makes OpenSSL send the alert that Go sends to a client. To a server, Go always sends
@@ -358,8 +362,7 @@ bool tls_verify_peer(struct net_tls *t, X509_STORE_CTX *store)
     X509_VERIFY_PARAM *param = X509_STORE_CTX_get0_param(store);
     X509_VERIFY_PARAM_set_purpose(param, X509_PURPOSE_ANY);
     X509_VERIFY_PARAM_set_time(param, (time_t)(env_wall_ns(t->transport.env) / NS_PER_S));
-    int error =
-        X509_STORE_CTX_set_app_data(store, t) == 1 ? judge_peer(store, t->server) : X509_V_ERR_OUT_OF_MEM;
+    int error = X509_STORE_CTX_set_app_data(store, t) == 1 ? judge_peer(store, t) : X509_V_ERR_OUT_OF_MEM;
     bool later = t->ctx->judge.staples && t->server != NULL; /* when its answer has come, too */
     if (error == X509_V_OK && (later || tls_judge_ask(t, X509_STORE_CTX_get0_chain(store), SLICE_EMPTY)))
         return true;

@@ -100,5 +100,8 @@ bool gateway_dialled(struct dial *d, struct net_loop *l, struct env_pipe *pipe)
     struct gateways *gs = d->owner;
     struct gateway_cluster *c = cluster_of(d);
     c->params.tls = gateways_tls_to(gs, slice_str(c->name)); /* it has no other connection now */
+    pthread_mutex_lock(&gs->lock);
+    c->params.tls_name = slice_str(c->tls_name); /* The name never changes once it is set. */
+    pthread_mutex_unlock(&gs->lock);
     return link_begin(&kind, &c->params, gs, atomic_fetch_add(&gs->next_gid, 1), l, pipe, d);
 }

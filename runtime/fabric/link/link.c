@@ -6,6 +6,7 @@
 #include "delivery/run.h"
 #include "fabric/link/s2_layer_private.h"
 #include "fabric/link/peer_auth.h"
+#include "net/tls_dial.h"
 #include "websocket/upgrade.h"
 
 #include <errno.h>
@@ -801,17 +802,20 @@ static void on_secured(struct net_conn *conn, const char *error)
 
 void link_secure(struct link *l, struct net_tls_context *tls, slice first)
 {
-    char name[256];
+    char host[256], name[256];
     link_log(l, LOG_DBG, "Starting TLS %s %s handshake", l->kind->tls_name,
              l->dial == NULL ? "server" : "client");
     if (l->dial == NULL) {
         net_conn_tls(&l->conn, tls, first);
         return;
     }
-    snprintf(name, sizeof name, "%.*s", LOG_SLICE(dial_url(l->dial)->host));
-    if (l->params->tls_name.len > 0 && net_addr_is(name))
+    snprintf(host, sizeof host, "%.*s", LOG_SLICE(dial_url(l->dial)->host));
+    if (l->params->tls_name.len > 0 && net_addr_is(host)) {
         snprintf(name, sizeof name, "%.*s", LOG_SLICE(l->params->tls_name));
-    net_conn_tls_dial(&l->conn, tls, first, name);
+        net_conn_tls_dial_address(&l->conn, tls, first, name, host);
+    } else {
+        net_conn_tls_dial(&l->conn, tls, first, host);
+    }
 }
 
 /* ---- the end of it ---- */
