@@ -135,6 +135,8 @@ void mqtt_properties_read(slice properties, int64_t now_ms, struct codec_out *li
             put_base64_line(lines, OWN "Correlation:", p.text);
             break;
         case CODEC_MQTT_MESSAGE_EXPIRY:
+            if (p.number == 0) /* As in mosquitto, 0 means no expiry. */
+                break;
             snprintf(text, sizeof text, "%" PRId64, now_ms + (int64_t)p.number * MS);
             put_line(lines, SLICE_LIT(OWN "Expires"), slice_str(text));
             break;

@@ -6,7 +6,7 @@
  * | correlation data | Nmqtt-Correlation, in base64 |
  * | content type | Nmqtt-Content-Type, or Nmqtt-Content-Type64 in base64 |
  * | payload format | Nmqtt-Format |
- * | message expiry | Nmqtt-Expires, in ms of Unix time |
+ * | message expiry | Nmqtt-Expires, in ms of Unix time; none for the interval 0 |
  *
  * The base64 forms carry text that a header line would change, and every user property whose name begins with
  * "Nats-" or "Nmqtt-". The lines are therefore safe to store in the streams that all users of an account

@@ -618,6 +618,25 @@ static void a_message_that_has_expired_by_the_clock_of_another_domain_is_logged(
     end();
 }
 
+static void the_expiry_interval_0_means_no_expiry(void)
+{
+    struct sim_client *live = open_with_subscriber(), *c = sim_peer_new(servers[0], MQTT_PORT);
+    NEED(exchange(live, SUBSCRIBE_T, SUBACK));
+    subscribe_and_leave(0, 'o', SUBSCRIBE_T);
+    sim_client_put(c, SLICE_LIT("\x10\x1a\0\4MQTT\5\x0e\0\0\0\0\1v\5\2\0\0\0\0\0\1t\0\1w"));
+    sim_client_put(c, SLICE_LIT("\x30\x0a\0\1t\5\2\0\0\0\0a"));
+    NEED(receives(c, ""));
+    publish(c, TO("t", 1, .properties = SLICE_LIT("\2\0\0\0\0"), .retain = true), 'b', 1);
+    publish(c, TO("t", 2, .properties = SLICE_LIT("\2\0\0\0\0")), 'c', 1);
+    NEED(exchange(c, PUBREL, PUBCOMP));
+    sim_client_close(c);
+    CU_ASSERT_TRUE(receives(live, "abcw"));
+    CU_ASSERT_TRUE(receives(log_in(0, 'o', true), "bcw"));
+    c = log_in(0, 'n', false);
+    CU_ASSERT_TRUE(exchange(c, SUBSCRIBE_T, SUBACK) && receives(c, "b"));
+    end();
+}
+
 /* ---- streams that forward a topic ---- */
 
 #define ONE_MESSAGE ",\"max_msgs\":1,\"discard\":\"new\""
@@ -852,6 +871,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(retained_payloads_take_a_quarter_of_the_memory_limit),
     UNIT_TEST(a_will_or_response_topic_that_fits_no_link_is_refused),
     UNIT_TEST(a_message_that_has_expired_by_the_clock_of_another_domain_is_logged),
+    UNIT_TEST(the_expiry_interval_0_means_no_expiry),
     UNIT_TEST(a_message_that_the_capturing_stream_has_no_room_for_is_not_acknowledged),
     UNIT_TEST(a_response_topic_does_not_hide_a_full_capturing_stream),
     UNIT_TEST(a_release_is_stored_once_however_late_it_is_repeated),
