@@ -2,8 +2,10 @@
 
 #include "account/share.h"
 #include "base/container_of.h"
+#include "base/log.h"
 #include "delivery/mqtt_copy.h"
 #include "delivery/msg_trace.h"
+#include "delivery/targets.h"
 #include "interest/transform.h"
 #include <midge/subject.h>
 #include <stdlib.h>
@@ -17,6 +19,7 @@ struct shadow {
     struct sub *sub;                /* in the exporter's sublist; it goes first */
     struct shadow_peer *peer;       /* its target; NULL: the shadow itself is */
     bool keep;                      /* while imports are compared */
+    atomic_bool warned;             /* of dead letters */
 };
 
 /* A leaf connection in the account of an exporter. */
@@ -27,6 +30,7 @@ struct shadow_peer {
     struct account *importer;
     struct stream_import *import; /* counted by the shadows */
     size_t count;                 /* of shadows */
+    atomic_bool warned;           /* of dead letters */
 };
 
 /* ---- messages ---- */
@@ -49,6 +53,17 @@ static enum mqtt_copy copy_behind(const struct origin *from, const struct accoun
     return follows ? MQTT_COPY_STORED : MQTT_COPY_NONE;
 }
 
+/* Warns once of dead letters on their way to a stream. The exporter can name any account in them. */
+static void warn_of_dead_letter(const struct delivery *d, const struct account *importer,
+                                const struct stream_import *im, const struct message *m, atomic_bool *warned)
+{
+    if (m->hdr.len > 0 && targets_is_published_dead_letter(m) && !atomic_exchange(warned, true))
+        log_wrn(d->host->log,
+                "Account \"%.*s\" imports dead letters on \"%.*s\" from account \"%.*s\". "
+                "They cannot be verified, and a redrive would deliver forged ones",
+                LOG_SLICE(importer->name), LOG_SLICE(im->local), LOG_SLICE(im->exporter->name));
+}
+
 static enum delivery_verdict take_traced(struct delivery *d, struct origin *from, const struct shadow *shadow,
                                          struct message *there)
 {
@@ -69,13 +84,15 @@ static enum delivery_verdict take_traced(struct delivery *d, struct origin *from
 
 static enum delivery_verdict take(struct delivery *d, struct origin *from, struct sub *sub, struct message *m)
 {
-    const struct shadow *shadow = (const struct shadow *)sub->target;
+    struct shadow *shadow = (struct shadow *)sub->target;
     if (from->imported) /* a request is not told on */
         return DELIVERY_NO;
     struct message there = *m;
     there.subject = local_subject(d, shadow->import, m->subject);
     if (there.subject.len == 0)
         return DELIVERY_NO;
+    if (delivery_kind(shadow->original) == DELIVERY_SERVICE) /* a stream */
+        warn_of_dead_letter(d, shadow->importer, shadow->import, &there, &shadow->warned);
     enum mqtt_copy copy = from->mqtt_copy;
     if (delivery_kind(shadow->original) == DELIVERY_MQTT)
         from->mqtt_copy = copy_behind(from, shadow->importer, shadow->import, m, there.subject);
@@ -106,13 +123,14 @@ static bool send_on_traced(struct delivery *d, struct origin *from, const struct
 static bool send_on(struct delivery *d, struct origin *from, struct account *a,
                     const struct delivery_frame *to, struct message *m)
 {
-    const struct shadow_peer *p = (const struct shadow_peer *)(const void *)to->peer;
+    struct shadow_peer *p = CONTAINER_OF(to->peer, struct shadow_peer, peer);
     struct delivery_frame frame = *to;
     struct message there = *m;
     (void)a;
     there.subject = local_subject(d, p->import, m->subject);
     if (there.subject.len == 0)
         return false;
+    warn_of_dead_letter(d, p->importer, p->import, &there, &p->warned);
     frame.peer = p->peer.behind;
     /* The message is new to the importer's account, also at the leaf cluster that has published it. */
     struct origin crossed = *from;

@@ -229,11 +229,16 @@ bool targets_is_dead_letter(slice hdr)
     return header_of(hdr, DEAD_LETTER "Subject").len > 0;
 }
 
+bool targets_is_published_dead_letter(const struct message *m)
+{
+    return targets_is_dead_letter(m->hdr) && !slice_starts(m->subject, SLICE_LIT("_INBOX")) &&
+           !is_servers_inbox(m->subject);
+}
+
 bool targets_is_local_dead_letter(const struct message *m, slice account, slice domain)
 {
     char hash[8];
-    if (!targets_is_dead_letter(m->hdr) || slice_starts(m->subject, SLICE_LIT("_INBOX")) ||
-        is_servers_inbox(m->subject))
+    if (!targets_is_published_dead_letter(m))
         return false;
     slice named = header_of(m->hdr, DEAD_LETTER "Domain");
     hash_name8(account, hash);

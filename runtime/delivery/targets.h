@@ -34,6 +34,8 @@ bool targets_allow_dead_letter(struct targets_check *c, slice hdr);
 /* Returns whether the message could be stored, and then be redriven in this account and JetStream domain. A
  * delivery to an inbox cannot, and neither can the dead letter of a consumer elsewhere. */
 bool targets_is_local_dead_letter(const struct message *m, slice account, slice domain);
+/* Returns whether the message claims to be a dead letter of any consumer, and is no delivery to an inbox. */
+bool targets_is_published_dead_letter(const struct message *m);
 /* Returns whether the headers claim to be those of a dead letter. */
 bool targets_is_dead_letter(slice hdr);
 

@@ -3,7 +3,7 @@
 #include "client/guesses.h"
 #include "server/server_private.h"
 #include "sim/cluster_rig.h"
-#include "sim/guard/tokens.h"
+#include "sim/guard/guard_rig.h"
 #include "sim/rng.h"
 #include "sim/sim_alloc.h"
 #include "sim/sim_disk.h"
@@ -12,100 +12,6 @@
 #include "unit.h"
 
 #include <stdlib.h>
-
-#define SECOND    GUEST_SECOND
-#define COUNT(a)  (sizeof(a) / sizeof((a)[0]))
-#define LISTEN    "server_name: s1\nlisten: \"10.0.0.1:4222\"\n"
-#define JETSTREAM "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G }\n"
-#define MQTT      JETSTREAM "mqtt { listen: \"10.0.0.1:1883\" }\n"
-#define LEAFS     "leafnodes { listen: \"10.0.0.1:7422\", compression: off }\n"
-#define ACCOUNT(account, user)                                                                             \
-    "accounts { A { " account "\nusers: [{user: admin, password: p}, {user: u, password: p, " user "}] } " \
-    "}\n"
-
-static struct sim_server *server;
-static struct guest guests[3];
-static FILE *log_file;
-static char *logged;
-static size_t log_size;
-
-static void start(const char *config)
-{
-    server = sim_server_with_disk(1, 2, config);
-    log_file = open_memstream(&logged, &log_size);
-    sim_server_log(server, log_file);
-}
-
-static void end(void)
-{
-    for (size_t i = 0; i < COUNT(guests); i++)
-        guest_close(&guests[i]);
-    sim_server_free(server);
-    fclose(log_file);
-    if (getenv("LOG") != NULL)
-        fputs(logged, stdout);
-    free(logged);
-}
-
-static unsigned occurrences(const char *text, const char *part)
-{
-    unsigned n = 0;
-    for (; (text = strstr(text, part)) != NULL; text++)
-        n++;
-    return n;
-}
-
-static unsigned in_log(const char *part)
-{
-    return fflush(log_file) == 0 ? occurrences(logged, part) : 0;
-}
-
-static struct sim_client *connect_to(struct sim_server *s, const char *members)
-{
-    struct sim_client *c = sim_client_new(s, false);
-    sim_client_send(c, "CONNECT {\"verbose\":false,\"headers\":true,\"no_responders\":true,%s}\r\n", members);
-    return c;
-}
-
-static struct sim_client *log_in(const char *user)
-{
-    return connect_to(server, token_format("\"user\":\"%s\",\"pass\":\"p\"", user));
-}
-
-static bool is_inside(struct sim_client *c)
-{
-    const char *text;
-    return sim_client_settle(c, &text);
-}
-
-/* Returns what the client receives within a second of its request. */
-static const char *request(struct sim_client *c, const char *subject, const char *reply, const char *headers,
-                           const char *body)
-{
-    size_t head = strlen("NATS/1.0\r\n\r\n") + strlen(headers);
-    sim_client_send(c, "SUB _INBOX.r r\r\nHPUB %s %s %zu %zu\r\nNATS/1.0\r\n%s\r\n%s\r\n", subject, reply,
-                    head, head + strlen(body), headers, body);
-    sim_server_run(server, SECOND);
-    return sim_client_sync(c);
-}
-
-static struct guest *join(size_t i, enum guest_kind kind, const char *user, const char *pattern)
-{
-    CU_ASSERT_FATAL(guest_open(&guests[i], server, kind, user, token_format("g%zu", i), NULL));
-    if (pattern != NULL)
-        guest_subscribe(&guests[i], pattern, "", 1, 0);
-    sim_server_run(server, SECOND);
-    return &guests[i];
-}
-
-static unsigned messages_of(struct guest *g)
-{
-    unsigned n = 0;
-    sim_server_run(server, SECOND);
-    for (struct guest_message m; guest_next(g, &m);)
-        n++;
-    return n;
-}
 
 /* ---- the hardened example ---- */
 
@@ -388,6 +294,8 @@ static void test_a_leaf_node_cannot_forge_a_dead_letter(void)
         sim_client_send(site->client, "%s%s%s", one, one, one); /* The server takes these as a run. */
         CU_ASSERT_EQUAL(messages_of(admin), rows[i].passes ? 3 : 0);
         CU_ASSERT_EQUAL(in_log("dead letter of") > 0, !rows[i].passes);
+        CU_ASSERT_EQUAL(in_log("can name any other site"),
+                        rows[i].passes && strcmp(rows[i].domain, "hub") != 0);
         end();
     }
 }
@@ -409,6 +317,58 @@ static void test_an_importer_cannot_forge_a_dead_letter(void)
         strstr(request(log_in("u"), "dead", "_INBOX.r", letter_of("B", ""), ""), "\"seq\":1"));
     CU_ASSERT_PTR_NOT_NULL(
         strstr(request(log_in("admin"), "dead", "_INBOX.r", letter_of("A", ""), ""), "\"seq\":2"));
+    end();
+}
+
+static void test_imported_dead_letters_get_a_warning(void)
+{
+    for (int to_leaf = 0; to_leaf < 2; to_leaf++) {
+        start(LISTEN JETSTREAM LEAFS
+              "accounts { B { exports: [{stream: dead}], users: [{user: u, password: p}] }\n"
+              "A { jetstream: on, imports: [{stream: {account: B, subject: dead}}],\n"
+              "users: [{user: admin, password: p}] } }");
+        struct guest *reader = join(0, GUEST_NATS, "admin", "dead");
+        request(log_in("u"), "dead", "", letter_of("A", ""), "");
+        if (to_leaf)
+            join(1, GUEST_LEAF, "admin", "dead");
+        else
+            request(log_in("admin"), "$JS.API.STREAM.CREATE.dead", "_INBOX.r", "", "{\"name\":\"dead\"}");
+        request(log_in("u"), "dead", "", "Other: header\r\n", "");
+        CU_ASSERT(messages_of(reader) == 2 && in_log("dead letters") == 0);
+        for (int i = 0; i < 2; i++)
+            request(log_in("u"), "dead", "", letter_of("A", ""), "");
+        CU_ASSERT_EQUAL(in_log("Account \"A\" imports dead letters on \"dead\" from account \"B\""), 1);
+        end();
+    }
+}
+
+static void test_dead_letters_of_another_domain_get_a_warning(void)
+{
+    start(LISTEN LEAFS "jetstream { store_dir: \"/data\", domain: hub }\n" ACCOUNT("jetstream: on", ""));
+    struct sim_server *site = sim_server_beside(
+        server, 1,
+        "server_name: s2\nlisten: \"10.0.0.2:4222\"\njetstream { store_dir: \"/data\", domain: site }\n"
+        "leafnodes { remotes: [{url: \"nats://u:p@10.0.0.1:7422\"}] }\n");
+    sim_server_run(server, 3 * SECOND);
+    struct sim_client *hub = log_in("admin"), *c = connect_to(site, "\"name\":\"worker\"");
+    request(hub, "$JS.API.STREAM.CREATE.dead", "_INBOX.r", "", "{\"name\":\"dead\"}");
+    request(hub, "$JS.API.STREAM.CREATE.L", "_INBOX.r", "",
+            "{\"name\":\"L\",\"sources\":[{\"name\":\"dead\"}]}");
+    request(c, "$JS.API.STREAM.CREATE.X", "_INBOX.r", "",
+            "{\"name\":\"X\",\"sources\":[{\"name\":\"dead\",\"external\":{\"api\":\"$JS.hub.API\"}}]}");
+    request(c, "$JS.API.STREAM.CREATE.S", "_INBOX.r", "", "{\"name\":\"S\"}");
+    request(c, "$JS.API.CONSUMER.CREATE.S.w", "_INBOX.r", "",
+            "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"w\",\"ack_policy\":\"explicit\","
+            "\"ack_wait\":100000000,\"max_deliver\":1,\"metadata\":{\"midge.dead_letter\":\"dead\"}}}");
+    request(hub, "dead", "", "Other: header\r\n", "");
+    CU_ASSERT_EQUAL(in_log("dead letters"), 0);
+    for (int i = 0; i < 2; i++) {
+        request(c, "S", "", "", "job");
+        request(c, "$JS.API.CONSUMER.MSG.NEXT.S.w", "_INBOX.r", "", "");
+    }
+    CU_ASSERT(in_log("dead letters") == 1 && in_log("> X' copies dead letters") == 1);
+    request(c, "$JS.API.CONSUMER.REDRIVE.S.w", "_INBOX.r", "", "{\"stream\":\"dead\",\"domain\":\"hub\"}");
+    CU_ASSERT(in_log("has redriven 2") == 1 && in_log("cannot verify dead letters from domain 'hub'") == 1);
     end();
 }
 
@@ -594,6 +554,54 @@ static void test_a_stop_passes_the_backlog(void)
     }
 }
 
+static void test_a_discarded_backlog_is_logged(void)
+{
+    static const enum guest_kind kinds[] = {GUEST_NATS, GUEST_MQTT, GUEST_LEAF};
+    for (size_t i = 0; i < 2 * COUNT(kinds); i++) {
+        start(LISTEN MQTT LEAFS ACCOUNT("jetstream: on", "rate_limit: {msgs: 1}"));
+        struct guest *writer = join(0, kinds[i / 2], "u", NULL);
+        for (int n = 0; n < 50; n++)
+            guest_publish(writer, "a", "", "x", 0);
+        sim_server_run(server, SECOND);
+        CU_ASSERT(sim_server_reload(
+            server, i & 1
+                        ? LISTEN MQTT LEAFS ACCOUNT("jetstream: on", "allowed_connection_types: [WEBSOCKET]")
+                        : LISTEN MQTT LEAFS
+                        "accounts { A { jetstream: on, users: [{user: admin, password: p}] } }"));
+        CU_ASSERT(sim_client_closed(writer->client));
+        CU_ASSERT_EQUAL(in_log("waited for the rate limit is discarded"), 1);
+        end();
+    }
+}
+
+static void test_a_leaf_users_new_rights_discard_no_backlog_silently(void)
+{
+    static const char *const limits[] = {"rate_limit: {msgs: 1}", "rate_limit: {msgs: 2}", ""};
+    for (size_t i = 0; i < COUNT(limits); i++) {
+        start(LISTEN LEAFS ACCOUNT("", "permissions: {publish: a}, rate_limit: {msgs: 1}"));
+        struct guest *writer = join(0, GUEST_LEAF, "u", NULL);
+        for (int n = 0; n < 50; n++)
+            guest_publish(writer, "a", "", "x", 0);
+        sim_server_run(server, SECOND);
+        CU_ASSERT(sim_server_reload(server, token_format(LISTEN LEAFS ACCOUNT("", "%s"), limits[i])));
+        CU_ASSERT(sim_client_closed(writer->client));
+        CU_ASSERT_EQUAL(in_log("waited for the rate limit is discarded"), 1);
+        end();
+    }
+}
+
+static void test_an_mqtt_reconnect_passes_the_backlog(void)
+{
+    start(LISTEN MQTT ACCOUNT("jetstream: on", "rate_limit: {msgs: 1}"));
+    struct guest *reader = join(0, GUEST_NATS, "admin", "a"), *writer = join(1, GUEST_MQTT, "u", NULL);
+    for (int n = 0; n < 50; n++)
+        guest_publish(writer, "a", "", "x", 0);
+    sim_server_run(server, SECOND);
+    join(1, GUEST_MQTT, "u", NULL);
+    CU_ASSERT(messages_of(reader) == 50 && in_log("passed the rate limit early") == 1);
+    end();
+}
+
 static void test_neither_unfinished_publishes_nor_unearned_acks_cheat_a_limit(void)
 {
     start(LISTEN ACCOUNT("rate_limit {bytes: 1000, msgs: 10}", ""));
@@ -644,60 +652,6 @@ static void test_guesses_are_slowed_on_every_port(void)
 }
 
 /* ---- operator mode ---- */
-
-enum { SYSTEM = 1, OWNER, IMPORTER, TRUSTED = 1, UNTRUSTED };
-
-static int64_t wall(void)
-{
-    return env_wall_ns(sim_env_base(sim_server_env(server))) / SECOND;
-}
-
-static const char *account_key(uint8_t account)
-{
-    return token_key(CODEC_NKEY_ACCOUNT, account);
-}
-
-static const char *account_jwt(uint8_t signer, uint8_t account, int64_t expires, const char *members)
-{
-    static int64_t issued;
-    int storage = account == OWNER ? 100000 : 0;
-    return token_sign(
-        CODEC_NKEY_OPERATOR, signer,
-        (struct jwt_head){.subject = slice_str(account_key(account)), .issued = ++issued, .expires = expires},
-        "account",
-        token_format("%s\"limits\":{\"subs\":-1,\"data\":-1,\"payload\":-1,\"conn\":-1,\"imports\":-1,"
-                     "\"exports\":-1,\"mem_storage\":%d,\"disk_storage\":%d},",
-                     members, storage, storage));
-}
-
-static const char *operator_config(unsigned host, const char *more)
-{
-    return token_format(
-        "server_name: s%u\nlisten: \"10.0.0.%u:4222\"\noperator: \"%s\"\nsystem_account: %s\nresolver { "
-        "type: full, dir: \"/jwt\", allow_delete: true }\nresolver_preload { %s: \"%s\" }\n%s\n",
-        host, host,
-        token_sign(CODEC_NKEY_OPERATOR, TRUSTED,
-                   (struct jwt_head){.subject = slice_str(token_key(CODEC_NKEY_OPERATOR, TRUSTED))},
-                   "operator", ""),
-        account_key(SYSTEM), account_key(SYSTEM), account_jwt(TRUSTED, SYSTEM, 0, ""), more);
-}
-
-static struct sim_client *bearer(struct sim_server *s, uint8_t account, int64_t expires, const char *members)
-{
-    const struct jwt_head head = {
-        .subject = slice_str(token_key(CODEC_NKEY_USER, account)), .issued = 1, .expires = expires};
-    return connect_to(
-        s, token_format(
-               "\"jwt\":\"%s\"",
-               token_sign(CODEC_NKEY_ACCOUNT, account, head, "user",
-                          token_format("%s\"bearer_token\":true,\"subs\":-1,\"payload\":-1,", members))));
-}
-
-static bool push(const char *jwt)
-{
-    return strstr(request(bearer(server, SYSTEM, 0, ""), "$SYS.REQ.CLAIMS.UPDATE", "_INBOX.r", "", jwt),
-                  "jwt updated") != NULL;
-}
 
 static void test_an_expiry_passes_the_backlog(void)
 {
@@ -971,6 +925,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_dead_letter_cannot_be_forged),
     UNIT_TEST(test_a_leaf_node_cannot_forge_a_dead_letter),
     UNIT_TEST(test_an_importer_cannot_forge_a_dead_letter),
+    UNIT_TEST(test_imported_dead_letters_get_a_warning),
+    UNIT_TEST(test_dead_letters_of_another_domain_get_a_warning),
     UNIT_TEST(test_the_limits_on_consumers_can_be_made_to_hold),
     UNIT_TEST(test_a_reload_withdraws_a_dead_letter_subject),
     UNIT_TEST(test_withheld_messages_are_counted_and_logged_once),
@@ -980,6 +936,9 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_go_hub_gets_no_queue_interest_that_it_refuses),
     UNIT_TEST(test_the_last_sequence_leaves_the_servers_healthy),
     UNIT_TEST(test_a_stop_passes_the_backlog),
+    UNIT_TEST(test_a_discarded_backlog_is_logged),
+    UNIT_TEST(test_a_leaf_users_new_rights_discard_no_backlog_silently),
+    UNIT_TEST(test_an_mqtt_reconnect_passes_the_backlog),
     UNIT_TEST(test_neither_unfinished_publishes_nor_unearned_acks_cheat_a_limit),
     UNIT_TEST(test_guesses_are_slowed_on_every_port),
     UNIT_TEST(test_an_expiry_passes_the_backlog),

@@ -516,6 +516,72 @@ static void a_gateway_leaves_a_frozen_server_at_its_first_attempt(void)
     end();
 }
 
+static void messages_that_a_relay_gives_up_are_logged(void)
+{
+    grow_to(3);
+    add_server("", EDGE);
+    sim_server_run(servers[0], 3 * SECOND);
+    NEED(exchange(log_in(0, 's', false), SUBSCRIBE_T, SUBACK));
+    struct sim_client *c = log_in(3, 'p', false);
+    sim_server_end(servers[1], SIM_END_KILL);
+    sim_server_end(servers[2], SIM_END_KILL);
+    publish(c, TO("t", 1), '1', 1);
+    sim_server_run(servers[0], 100 * SECOND);
+    CU_ASSERT_FALSE(has_logged("sessions may miss messages of another domain"));
+    sim_server_run(servers[0], 40 * SECOND);
+    CU_ASSERT_TRUE(has_logged("sessions may miss messages of another domain"));
+    end();
+}
+
+static void a_purged_qos2_message_is_logged(void)
+{
+    add_server("", JETSTREAM);
+    struct sim_client *c = log_in(0, 'p', false);
+    publish(c, TO("t", 2), '1', 1);
+    NEED(api_says("$JS.API.STREAM.PURGE.$MQTT_qos2in", "", "\"purged\":1"));
+    CU_ASSERT_TRUE(exchange(c, PUBREL, PUBCOMP) && has_logged("has left $MQTT_qos2in before its release"));
+    end();
+}
+
+static void a_will_that_cannot_be_stored_is_logged(void)
+{
+    enum { SIZE = 2000 };
+    static const struct {
+        const char *topic;
+        size_t size;
+        bool warns;
+    } cases[] = {{"t", 1, false}, {"$SYS/broker/a", 1, false}, {"$SYS/a", 1, true}, {"t", SIZE, true}};
+    static const uint8_t payload[SIZE];
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        uint8_t packet[SIZE + 64];
+        const struct codec_mqtt_event e = {.type = CODEC_MQTT_CONNECT,
+                                           .version = 4,
+                                           .connect = {.level = 4,
+                                                       .has_will = true,
+                                                       .client_id = SLICE_LIT("d"),
+                                                       .will_topic = slice_str(cases[i].topic),
+                                                       .will_payload = slice_make(payload, cases[i].size)}};
+        add_server("", JETSTREAM HUB "max_payload: %d", 5 * SIZE);
+        NEED(exchange(sim_peer_new(servers[0], MQTT_PORT),
+                      slice_make(packet, codec_mqtt_encode(&e, packet, sizeof packet)),
+                      SLICE_LIT("\x20\2\0\0")));
+        CU_ASSERT_EQUAL(has_logged("The will cannot be stored"), cases[i].warns);
+        end();
+    }
+}
+
+static void a_first_domain_that_ends_the_sessions_is_logged(void)
+{
+    add_server("", "jetstream { store_dir: \"/data\" }");
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    char *block = strstr(config, "jetstream");
+    snprintf(block, sizeof config - (size_t)(block - config), JETSTREAM);
+    crash();
+    log_in(0, 's', false);
+    CU_ASSERT_TRUE(has_logged("MQTT clients start new sessions"));
+    end();
+}
+
 static void a_forward_step_of_the_clock_is_logged(void)
 {
     add_server("session_expiry: \"1h\"", JETSTREAM);
@@ -564,6 +630,10 @@ static const struct unit_test tests[] = {
     UNIT_TEST(messages_of_another_domain_that_nothing_retries_are_logged),
     UNIT_TEST(a_full_edge_server_closes_no_publisher_of_another_leaf_node),
     UNIT_TEST(a_gateway_leaves_a_frozen_server_at_its_first_attempt),
+    UNIT_TEST(messages_that_a_relay_gives_up_are_logged),
+    UNIT_TEST(a_purged_qos2_message_is_logged),
+    UNIT_TEST(a_will_that_cannot_be_stored_is_logged),
+    UNIT_TEST(a_first_domain_that_ends_the_sessions_is_logged),
     UNIT_TEST(a_forward_step_of_the_clock_is_logged),
     UNIT_TEST(a_stop_waits_until_its_wills_are_stored),
     UNIT_TEST(a_frozen_server_stores_nothing_for_a_client_that_has_moved_on),

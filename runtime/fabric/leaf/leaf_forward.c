@@ -236,11 +236,27 @@ static bool checks_targets(const struct leaf *f)
     return f->principal.perms != NULL && leaf_hardening(f)->check_targets;
 }
 
-static bool may_use_targets(const struct leaf *f, const struct message *m)
+/* Returns whether the message is a dead letter that the user's permissions can judge. It warns once of any
+ * other, because a hub does not know which accounts and domains lie beyond a link. */
+static bool checks_dead_letter(struct leaf *f, const struct message *m)
 {
-    bool is_letter =
-        f->principal.perms != NULL && m->hdr.len > 0 &&
-        targets_is_local_dead_letter(m, f->principal.account->name, leaf_nodes_of(f)->options.info.domain);
+    if (f->principal.perms == NULL || m->hdr.len == 0 || !targets_is_published_dead_letter(m))
+        return false;
+    if (targets_is_local_dead_letter(m, f->principal.account->name, leaf_nodes_of(f)->options.info.domain))
+        return true;
+    if (!f->warned_of_dead_letters)
+        link_log(&f->link, LOG_WRN,
+                 "User \"%s\" sends dead letters, and can name any other site in them. "
+                 "They cannot be verified, and a redrive would deliver forged ones. "
+                 "Allow each site only the subjects of its own dead-letter stream",
+                 f->user);
+    f->warned_of_dead_letters = true;
+    return false;
+}
+
+static bool may_use_targets(struct leaf *f, const struct message *m)
+{
+    bool is_letter = checks_dead_letter(f, m);
     if (!is_letter && !checks_targets(f))
         return true;
     struct targets_check check = {

@@ -75,6 +75,7 @@ struct leaf {
     bool peer_is_midge;           /* its INFO says so in `go` */
     bool headers;                 /* the peer supports headers */
     bool isolated;                /* it receives no interest of other leaf nodes */
+    bool warned_of_dead_letters;
     uint8_t nonce[15];
     uint8_t ws_key[24];        /* the Sec-WebSocket-Key sent to the hub */
     struct http_head http;     /* the response of a proxy, or of a hub to the upgrade */

@@ -160,10 +160,15 @@ static bool is_subject(slice s)
     return good;
 }
 
+bool dead_copy_is_claimed(slice hdr)
+{
+    return hdr.len > 0 && value_of(hdr, OURS "Subject").len > 0;
+}
+
 bool dead_copy_is_from(slice hdr, slice account, slice domain)
 {
     char hash[8];
-    if (value_of(hdr, OURS "Subject").len == 0)
+    if (!dead_copy_is_claimed(hdr))
         return false;
     slice named = value_of(hdr, OURS "Domain");
     hash_name8(account, hash);

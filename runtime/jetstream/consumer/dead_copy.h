@@ -44,6 +44,8 @@ struct dead_letter_view {
 /* Returns true if the headers are those of a valid dead letter of the consumer that `origin` names. */
 bool dead_copy_read(slice hdr, const struct dead_origin *origin, struct dead_letter_view *);
 
+/* Returns true if the headers claim to be those of a dead letter. */
+bool dead_copy_is_claimed(slice hdr);
 /* Returns true if the headers claim to be those of a dead letter of some consumer in this account and domain.
  */
 bool dead_copy_is_from(slice hdr, slice account, slice domain);

@@ -221,6 +221,11 @@ static void end_request(struct consumer *c, const struct js_failure *failure, bo
     if (r->done > 0)
         consumer_log(c, 1, "has %s %llu dead letters", release ? "released" : "redriven",
                      (unsigned long long)r->done);
+    if (r->done > 0 && !release && r->body.domain.len > 0 && !slice_eq(r->body.domain, c->stream->domain))
+        consumer_log(c, 2,
+                     "cannot verify dead letters from domain '%.*s': every leaf node and account that may "
+                     "publish to their stream can forge them",
+                     (int)r->body.domain.len, (const char *)r->body.domain.ptr);
     send_reply(c, codec_out_slice(&r->reply), release, r, failure, more);
     c->redriven->next_seq = more && !release ? r->at : 0;
     if (c->redriven->next_seq == 0)

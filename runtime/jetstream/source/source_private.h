@@ -135,6 +135,7 @@ struct upstream {
     bool ignores_probes; /* its last reply followed a probe that timed out */
     const char *full;    /* the limit of this stream that refused the last message, or NULL */
     bool reported;       /* the log has said that the upstream is full or cannot reach its origin */
+    bool warned_of_dead_letters;
     struct js_failure error;
 
     /* A flow control reply that waits until sequence `safe` is visible. */

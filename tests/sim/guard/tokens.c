@@ -45,6 +45,11 @@ const char *token_sign(enum codec_nkey_kind kind, uint8_t number, struct jwt_hea
 
 void token_serve_callouts(struct guest *service, const char *members)
 {
+    token_serve_callouts_as(service, 1, 1, members);
+}
+
+void token_serve_callouts_as(struct guest *service, uint8_t issuer, uint8_t account, const char *members)
+{
     char err[JWT_ERROR_MAX];
     for (struct guest_message m; guest_next(service, &m);) {
         struct jwt *request = jwt_read_generic(m.payload, err);
@@ -55,10 +60,10 @@ void token_serve_callouts(struct guest *service, const char *members)
                                 .audience = SLICE_LIT("A"),
                                 .name = SLICE_LIT("guest"),
                                 .issued = request->issued};
-        const char *user = token_sign(CODEC_NKEY_ACCOUNT, 1, head, "user", members);
+        const char *user = token_sign(CODEC_NKEY_ACCOUNT, account, head, "user", members);
         head.audience = request->issuer;
         guest_publish(service, m.reply, "",
-                      token_sign(CODEC_NKEY_ACCOUNT, 1, head, "authorization_response",
+                      token_sign(CODEC_NKEY_ACCOUNT, issuer, head, "authorization_response",
                                  token_format("\"jwt\":\"%s\",", user)),
                       0);
         json_free(claims);

@@ -14,5 +14,7 @@ const char *token_sign(enum codec_nkey_kind kind, uint8_t number, struct jwt_hea
 /* Lets the user of each request that has arrived into account A, with these members. The issuer is account
  * key 1. */
 void token_serve_callouts(struct guest *service, const char *members);
+/* Likewise, with the account keys that sign the response and the user's JWT. */
+void token_serve_callouts_as(struct guest *service, uint8_t issuer, uint8_t account, const char *members);
 
 #endif
