@@ -284,7 +284,8 @@ static enum login_verdict judge_claimed(struct callout_answer *a, const struct c
                                   .proxied = asked->proxied,
                                   .now = asked->now,
                                   .seed = asked->seed,
-                                  .called_out = true};
+                                  .called_out = true,
+                                  .presented = asked->presented};
     enum login_verdict v = login_judge(&ask, t, out, account, perms, note);
     if (v == LOGIN_UNKNOWN)
         snprintf(wanted, CODEC_NKEY_PUBLIC + 1, "%.*s", (int)slice_first(owner, CODEC_NKEY_PUBLIC).len,

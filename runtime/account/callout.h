@@ -46,6 +46,7 @@ struct callout_asked {
     slice server;             /* this server's key */
     unsigned connection_type; /* one of ACCOUNT_CONN_* */
     const char *address;      /* that the connection comes from */
+    struct jwt *presented;    /* the user JWT that the server has verified, or NULL */
     bool proxied;
     bool needs_proxy; /* its configured user does, whatever the service says */
     int64_t now;

@@ -13,6 +13,7 @@ struct judge {
     const struct login_ask *ask;
     const struct accounts *table;
     const struct jwt *user, *account;
+    const struct jwt *account_before;       /* by which this JWT was last judged; NULL: it is new */
     const struct claim_signer *signer;      /* NULL: the account itself */
     const struct claim_user_limits *limits; /* the user's, or those of its scope */
     char *note;
@@ -104,6 +105,15 @@ static enum login_verdict check_against_account(const struct judge *j)
     return LOGIN_OK;
 }
 
+/* Makes the login end at that time, unless it ends earlier. 0 means never. */
+static void expire_at(struct login *l, int64_t at, bool of_account)
+{
+    if (at > 0 && (l->expires == 0 || at < l->expires)) {
+        l->expires = at;
+        l->account_expires = of_account;
+    }
+}
+
 static enum login_verdict check_place(const struct judge *j, struct login *out)
 {
     int64_t left;
@@ -113,13 +123,9 @@ static enum login_verdict check_place(const struct judge *j, struct login *out)
     }
     if (!restriction_allows_time(j->limits, j->ask->now, &left))
         return refuse(j, "Outside connect times");
-    out->expires = j->user->expires;
-    if (left > 0 && (out->expires == 0 || j->ask->now + left < out->expires))
-        out->expires = j->ask->now + left;
-    if (j->account->expires > 0 && (out->expires == 0 || j->account->expires < out->expires)) {
-        out->expires = j->account->expires;
-        out->account_expires = true;
-    }
+    expire_at(out, j->user->expires, false);
+    expire_at(out, left > 0 ? j->ask->now + left : 0, false);
+    expire_at(out, j->account->expires, true);
     return LOGIN_OK;
 }
 
@@ -143,7 +149,7 @@ static enum login_verdict make_permissions(const struct judge *j, struct permiss
 
 /* ---- who is in already ---- */
 
-static const struct claim_signer *signer_of(const struct jwt *account, slice key)
+const struct claim_signer *login_signer(const struct jwt *account, slice key)
 {
     for (size_t i = 0; i < account->account.signer_count; i++) {
         if (slice_eq(account->account.signers[i].key, key))
@@ -155,17 +161,17 @@ static const struct claim_signer *signer_of(const struct jwt *account, slice key
 /* A signing key that was taken back, or means something else now, ends what it has let in. */
 static bool has_lost_signer(const struct judge *j)
 {
-    const struct login *before = j->ask->before;
-    if (before == NULL || before->account == j->account || slice_eq(j->user->issuer, j->account->subject))
+    const struct jwt *before = j->account_before;
+    if (before == NULL || before == j->account || slice_eq(j->user->issuer, j->account->subject))
         return false;
-    const struct claim_signer *was = signer_of(before->account, j->user->issuer),
-                              *is = signer_of(j->account, j->user->issuer);
+    const struct claim_signer *was = login_signer(before, j->user->issuer),
+                              *is = login_signer(j->account, j->user->issuer);
     return is == NULL || was == NULL || is->scoped != was->scoped || !slice_eq(is->scope, was->scope);
 }
 
 /* ---- all together ---- */
 
-static enum login_verdict judge(struct judge *j, struct login *out, struct permissions **perms)
+static enum login_verdict judge(struct judge *j, struct login *out)
 {
     enum login_verdict v = check_user_token(j);
     if (v == LOGIN_OK)
@@ -176,9 +182,30 @@ static enum login_verdict judge(struct judge *j, struct login *out, struct permi
         v = find_signer(j);
     if (v == LOGIN_OK)
         v = check_against_account(j);
-    if (v == LOGIN_OK)
-        v = check_place(j, out);
-    return v == LOGIN_OK ? make_permissions(j, perms) : v;
+    return v == LOGIN_OK ? check_place(j, out) : v;
+}
+
+/* Applies the checks and the times of a login to the JWT that a callout user presented, if there is one. */
+static enum login_verdict judge_presented(const struct judge *issued, struct login *out)
+{
+    const struct login *before = issued->ask->before;
+    struct jwt *user = before != NULL ? before->presented : issued->ask->presented;
+    if (user == NULL)
+        return LOGIN_OK;
+    struct judge j = {.ask = issued->ask,
+                      .table = issued->table,
+                      .user = user,
+                      .account_before = before != NULL ? before->presented_account : NULL,
+                      .limits = &user->user.limits,
+                      .note = issued->note};
+    enum login_verdict v = judge(&j, out);
+    if (v == LOGIN_UNKNOWN) /* The account was loaded when the JWT was presented. */
+        return refuse(&j, "Account of the auth callout has expired or was deleted");
+    if (v == LOGIN_OK) {
+        out->presented = jwt_ref(user);
+        out->presented_account = jwt_ref((struct jwt *)(uintptr_t)j.account);
+    }
+    return v;
 }
 
 enum login_verdict login_judge(const struct login_ask *ask, const struct accounts *t, struct login *out,
@@ -187,15 +214,21 @@ enum login_verdict login_judge(const struct login_ask *ask, const struct account
 {
     struct judge j = {
         .ask = ask, .table = t, .user = ask->user, .limits = &ask->user->user.limits, .note = note};
+    j.account_before = ask->before != NULL ? ask->before->account : NULL;
     j.called_out = ask->called_out || (ask->before != NULL && ask->before->called_out);
     *out = (struct login){.user = NULL};
     *perms = NULL;
     *account = NULL;
-    enum login_verdict v = judge(&j, out, perms);
+    enum login_verdict v = judge(&j, out);
     if (v == LOGIN_OK)
-        *account = accounts_find(t, login_account(ask->user));
-    if (v != LOGIN_OK)
+        v = judge_presented(&j, out);
+    if (v == LOGIN_OK)
+        v = make_permissions(&j, perms);
+    if (v != LOGIN_OK) {
+        login_drop(out);
         return v;
+    }
+    *account = accounts_find(t, login_account(ask->user));
     out->user = jwt_ref(ask->user);
     out->account = jwt_ref((struct jwt *)(uintptr_t)j.account);
     out->subscriptions = j.limits->subscriptions;
@@ -217,6 +250,8 @@ void login_drop(struct login *l)
 {
     jwt_unref(l->user);
     jwt_unref(l->account);
+    jwt_unref(l->presented);
+    jwt_unref(l->presented_account);
     *l = (struct login){.user = NULL};
 }
 

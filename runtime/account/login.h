@@ -18,6 +18,9 @@ struct login {
     bool account_expires;           /* it is the account's time that ends first */
     bool called_out;                /* an auth callout service gave it the token */
     bool bearer; /* by its own claims or by its signing key's scope, the JWT alone is enough to log in */
+    /* The JWT that a user of an account's auth callout presented, and the claims by which it was judged, or
+     * NULL. The login lasts only while both JWTs are valid. */
+    struct jwt *presented, *presented_account;
 };
 
 struct login_ask {
@@ -30,6 +33,7 @@ struct login_ask {
     uint64_t seed;              /* random */
     const struct login *before; /* it is in already; NULL: it is new */
     bool called_out;            /* an auth callout service issued the JWT: the user need not sign the nonce */
+    struct jwt *presented;      /* with called_out: the JWT that the user has presented and proven, or NULL */
 };
 
 enum login_verdict {
@@ -57,6 +61,8 @@ void login_drop(struct login *l);
 
 /* ACCOUNT_CONN_* of names in any letter case; unknown ones are passed over: 0 when there is no other. */
 unsigned login_connection_types(const struct codec_json_strings *names);
+/* Returns the account's signing key of that name, or NULL. */
+const struct claim_signer *login_signer(const struct jwt *account, slice key);
 bool login_is_revoked(const struct claim_revocations *r, slice key, int64_t issued);
 
 #endif

@@ -234,6 +234,13 @@ static bool callout_holds(const struct principal *p, const struct accounts *t, c
            accounts_find(t, p->account->name) == p->account;
 }
 
+/* Returns whether the account of a user JWT still has the claims by which that JWT was judged. */
+static bool is_unchanged(const struct accounts *t, const struct jwt *user, const struct jwt *account)
+{
+    return account != NULL && trust_admits(accounts_trust(t), login_account(user)) &&
+           accounts_claims(t, login_account(user)) == account;
+}
+
 static enum principal_review review(const struct principal *p, const struct accounts *t,
                                     const struct principal_claim *claim)
 {
@@ -241,9 +248,9 @@ static enum principal_review review(const struct principal *p, const struct acco
     if (accounts_distrusts(t, claim->proxy))
         return PRINCIPAL_AUTHENTICATE; /* which refuses it and names the reason */
     if (accounts_trust(t) != NULL)
-        return login != NULL && login->account != NULL &&
-                       trust_admits(accounts_trust(t), login_account(login->user)) &&
-                       accounts_claims(t, login_account(login->user)) == login->account &&
+        return login != NULL && is_unchanged(t, login->user, login->account) &&
+                       (login->presented == NULL ||
+                        is_unchanged(t, login->presented, login->presented_account)) &&
                        accounts_find(t, p->account->name) == p->account
                    ? PRINCIPAL_STAYS
                    : PRINCIPAL_AUTHENTICATE;

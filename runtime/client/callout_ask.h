@@ -14,9 +14,9 @@ struct callout_guest {
     struct net_loop *loop;
     slice kind, type, ip, user, nonce, mqtt_id;
     uint64_t id;
-    unsigned connection_type;    /* one of ACCOUNT_CONN_* */
-    const struct net_tls *tls;   /* NULL: none */
-    const struct jwt *presented; /* the user JWT that the server has verified, or NULL */
+    unsigned connection_type;  /* one of ACCOUNT_CONN_* */
+    const struct net_tls *tls; /* NULL: none */
+    struct jwt *presented;     /* the user JWT that the server has verified, or NULL */
     const struct codec_connect *said;
     bool proxied;
     bool needs_proxy; /* its configured user does */

@@ -77,6 +77,7 @@ static void end(struct callout *q, struct client_callout_result *r)
     q->done(q->ctx, r);
     account_unref(q->account, &q->loop->reader);
     callout_answer_free(&q->answer);
+    jwt_unref(q->asked.presented);
     free(q->text.ptr);
     free(q->config);
     free(q);
@@ -498,6 +499,7 @@ bool client_callout_begin(const struct callout_guest *g, const struct callout_co
                                       .server = slice_str(q->server),
                                       .connection_type = g->connection_type,
                                       .address = q->address,
+                                      .presented = g->presented == NULL ? NULL : jwt_ref(g->presented),
                                       .proxied = g->proxied,
                                       .needs_proxy = g->needs_proxy,
                                       .now = now};

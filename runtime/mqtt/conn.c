@@ -349,14 +349,18 @@ static void on_leaving(struct client *c, enum close_reason why)
 
 static void on_reauthorized(struct client *c)
 {
+    bool has_new_login = mqtt_will_renew(c);
     struct mqtt_session *s = mqtt_of(c)->session;
     if (!mqtt_of(c)->greeted || s == NULL)
         return;
     mqtt_filters_authorize(s);
     mqtt_filters_resume(s);
-    if (s->closed || s->arms_will == mqtt_will_arms(c))
+    if (s->closed)
         return;
-    s->arms_will = !s->arms_will;
+    bool arms = mqtt_will_arms(c);
+    if (arms == s->arms_will && !(arms && has_new_login))
+        return;
+    s->arms_will = arms;
     s->lifecycle.has_will = true;
     mqtt_session_save(s, !s->arms_will);
 }

@@ -465,9 +465,10 @@ struct mqtt_will {
     bool retain;
     bool lost;      /* a subject mapping dropped it */
     uint32_t delay; /* the will delay in seconds */
-    /* The login sets these two. */
+    /* The login sets these three. */
     bool configured; /* its user is one of the configuration */
     char *user;
+    slice login; /* client/login_record.h */
     slice subject, payload, properties;
     uint8_t bytes[];
 };
@@ -647,7 +648,7 @@ void mqtt_ack_settle(struct mqtt_ack *a);
 struct mqtt_will *mqtt_will_new(struct client *c, const struct codec_mqtt_connect *p);
 /* Returns a copy of a will whose slices point elsewhere, for this user. NULL: allocation failure. */
 struct mqtt_will *mqtt_will_copy(const struct mqtt_will *w, slice user);
-/* Publishes and frees s->will if it is due, unless a reload has taken the permission away. */
+/* Publishes and frees s->will if it is due, unless its user has lost the right to it. */
 void mqtt_will_settle(struct mqtt_session *s);
 /* Returns whether a record can hold the will. Without `h`, any size counts as fitting. */
 bool mqtt_will_is_storable(const struct mqtt_host *h, const struct mqtt_will *w);
@@ -672,6 +673,9 @@ bool mqtt_may_use_targets(struct client *c, const struct mqtt_publication *p);
 /* Applies the account's mappings and rate limits to the will, as far as the hardening demands. Returns false
  * if it has refused the login. */
 bool mqtt_will_admit(struct client *c);
+/* Gives an admitted will the client's present login, and returns whether that differs from its last one. On
+ * allocation failure it closes the client. */
+bool mqtt_will_renew(struct client *c);
 
 /* enhanced_auth.c: enhanced authentication */
 #define MQTT_AUTH_METHOD "nkey"

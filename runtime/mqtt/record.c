@@ -43,6 +43,7 @@ struct stored_will {
     bool retain, configured;
     int64_t due;
     uint32_t delay;
+    slice login;
 };
 
 static const struct codec_json_field will_fields[] = {
@@ -55,6 +56,7 @@ static const struct codec_json_field will_fields[] = {
     ROW(struct stored_will, retain, "retain", BOOL),
     ROW(struct stored_will, user, "user", STRING),
     ROW(struct stored_will, configured, "configured", BOOL),
+    CODEC_JSON_FIELD(struct stored_will, login, "login", CODEC_JSON_T_RAW, CODEC_JSON_OMIT_EMPTY),
 };
 static const struct codec_json_table will_table = CODEC_JSON_TABLE("will", struct stored_will, will_fields);
 
@@ -267,7 +269,7 @@ static void write_will(const struct mqtt_session *s, struct codec_json_writer *w
         return;
     const struct stored_will stored = {will->subject, will->payload, will->properties, slice_str(will->user),
                                        will->qos,     will->retain,  will->configured, s->lifecycle.will_due,
-                                       will->delay};
+                                       will->delay,   will->login};
     codec_json_key(w, SLICE_LIT("will"));
     codec_json_write(w, &will_table, &stored);
 }
@@ -601,6 +603,7 @@ static bool read_will(const struct record *r)
                                    .retain = w->retain,
                                    .delay = w->delay,
                                    .configured = w->configured,
+                                   .login = w->login,
                                    .subject = w->subject,
                                    .payload = w->payload,
                                    .properties = w->properties};

@@ -3,6 +3,7 @@
  * Only a session that owns the record publishes its will: that of the closing connection, of a clean start,
  * or of the reaper after a delay or a crash. It removes the will from the record after the writes have ended.
  * A crash in between repeats the will. */
+#include "client/login_record.h"
 #include "codec/bytes.h"
 #include "mqtt/session_private.h"
 #include "mqtt/sync.h"
@@ -24,6 +25,7 @@ struct mqtt_will *mqtt_will_new(struct client *c, const struct codec_mqtt_connec
     if (w != NULL) {
         uint8_t *at = w->bytes;
         w->user = NULL;
+        w->login = SLICE_EMPTY;
         w->qos = p->will_qos;
         w->retain = p->will_retain;
         w->lost = said.len > 0 && subject.len == 0;
@@ -38,7 +40,8 @@ struct mqtt_will *mqtt_will_new(struct client *c, const struct codec_mqtt_connec
 
 struct mqtt_will *mqtt_will_copy(const struct mqtt_will *w, slice user)
 {
-    struct mqtt_will *copy = malloc(sizeof *w + w->subject.len + w->payload.len + w->properties.len);
+    struct mqtt_will *copy =
+        malloc(sizeof *w + w->subject.len + w->payload.len + w->properties.len + w->login.len);
     if (copy == NULL)
         return NULL;
     uint8_t *at = copy->bytes;
@@ -46,6 +49,7 @@ struct mqtt_will *mqtt_will_copy(const struct mqtt_will *w, slice user)
     copy->subject = bytes_keep(&at, w->subject);
     copy->payload = bytes_keep(&at, w->payload);
     copy->properties = bytes_keep(&at, w->properties);
+    copy->login = bytes_keep(&at, w->login);
     copy->user = strndup((const char *)slice_ptr(user), user.len);
     if (copy->user != NULL)
         return copy;
@@ -66,9 +70,16 @@ void mqtt_free_will(struct client *c)
     mqtt_of(c)->will = NULL;
 }
 
-static const struct user *configured_user(const struct client_host *h, const struct mqtt_will *w)
+/* Returns a copy of the will with the client's user and login, or NULL on allocation failure. */
+static struct mqtt_will *copy_with_login(struct client *c, const struct mqtt_will *w)
 {
-    return accounts_user(accounts_now(&h->accounts), slice_str(w->user), false);
+    struct mqtt_will bound = *w;
+    struct codec_out login = {.grow = delivery_text_grow};
+    bool ok = login_record_write(c, mqtt_settings_now(mqtt_of(c)->host).hubs > 0, &login, &bound.configured);
+    bound.login = codec_out_slice(&login);
+    struct mqtt_will *copy = ok ? mqtt_will_copy(&bound, mqtt_publisher_of(c).user) : NULL;
+    free(login.ptr);
+    return copy;
 }
 
 /* Gives the will its user, and with `maps` the account's mapping. Returns false on allocation failure. */
@@ -77,13 +88,10 @@ static bool bind_will(struct client *c, bool maps)
     struct mqtt_will mapped = *mqtt_of(c)->will;
     if (maps)
         mapped.subject = client_map_subject(c, mapped.subject);
-    struct mqtt_will *w = mapped.subject.len == 0 ? NULL : mqtt_will_copy(&mapped, mqtt_publisher_of(c).user);
+    struct mqtt_will *w = mapped.subject.len == 0 ? NULL : copy_with_login(c, &mapped);
     mqtt_free_will(c);
     if (w == NULL)
         return mapped.subject.len == 0;
-    /* The hidden user of clients without credentials has another name in each process. */
-    w->configured = configured_user(c->host, w) != NULL &&
-                    !accounts_is_hidden_user(accounts_now(&c->host->accounts), slice_str(w->user));
     mqtt_of(c)->will = w;
     if (!mqtt_will_is_storable(mqtt_of(c)->host, w))
         log_limited_key(c->host->log, LOG_WRN, SLICE_LIT("mqtt will"),
@@ -105,6 +113,22 @@ bool mqtt_will_admit(struct client *c)
     mqtt_fail(c, "unable to connect: %s",
               overdrawn ? "the rate limit has no room for a will (hardening.charge_wills)" : "out of memory");
     return false;
+}
+
+bool mqtt_will_renew(struct client *c)
+{
+    const struct mqtt_will *old = mqtt_of(c)->will;
+    if (old == NULL || old->user == NULL)
+        return false;
+    struct mqtt_will *w = copy_with_login(c, old);
+    if (w == NULL) {
+        mqtt_fail(c, "out of memory");
+        return false;
+    }
+    bool changed = w->configured != old->configured || !slice_eq(w->login, old->login);
+    mqtt_free_will(c);
+    mqtt_of(c)->will = w;
+    return changed;
 }
 
 static void publish_as(const struct mqtt_publisher *s, const struct mqtt_will *w)
@@ -140,6 +164,28 @@ static void drop_will(struct mqtt_session *s)
     s->will = NULL;
 }
 
+/* Checks the login of a will whose connection has ended, and logs a refusal or an incomplete check. */
+static bool is_still_allowed(const struct mqtt_session *s, const struct mqtt_will *w)
+{
+    struct login_record_check check = {.host = s->account->host->clients,
+                                       .account = s->account->account,
+                                       .subject = w->subject,
+                                       .record = w->login,
+                                       .user = slice_str(w->user),
+                                       .configured = w->configured,
+                                       .is_leaf = mqtt_settings_now(s->account->host).hubs > 0};
+    const char *refusal = login_record_refusal(&check);
+    if (refusal != NULL)
+        log_limited(check.host->log, LOG_WRN, "MQTT account \"%.*s\": a will is discarded: %s",
+                    LOG_SLICE(check.account->name), refusal);
+    else if (check.incomplete)
+        log_limited(check.host->log, LOG_WRN,
+                    "MQTT account \"%.*s\": a will is published although this server cannot check whether "
+                    "its user was revoked",
+                    LOG_SLICE(check.account->name));
+    return refusal == NULL;
+}
+
 void mqtt_will_settle(struct mqtt_session *s)
 {
     const struct mqtt_will *w = s->will;
@@ -152,8 +198,7 @@ void mqtt_will_settle(struct mqtt_session *s)
                                              .user = slice_str(w->user),
                                              .session = s,
                                              .is_named = true};
-    const struct user *u = w->configured ? configured_user(s->account->host->clients, w) : NULL;
-    if (!w->configured || (u != NULL && permissions_publish(u->permissions, NULL, w->subject))) {
+    if (is_still_allowed(s, w)) {
         if (w->retain)
             mqtt_sync_warn_of_will(s->account->sync, w->subject, s->lifecycle.connected);
         publish_as(&publisher, w);
@@ -171,8 +216,8 @@ bool mqtt_will_is_storable(const struct mqtt_host *h, const struct mqtt_will *w)
         return false;
     /* Between servers the filters may take two thirds of max_payload, and base64 makes the will longer. */
     return h == NULL ||
-           (size <= STORED_WILL_MAX &&
-            (h->alone || 5 * size + RECORD_BYTES <= (size_t)client_settings(h->clients)->max_payload));
+           (size <= STORED_WILL_MAX && (h->alone || 5 * (size + w->login.len) + RECORD_BYTES <=
+                                                        (size_t)client_settings(h->clients)->max_payload));
 }
 
 bool mqtt_will_fits_link(const struct mqtt_host *h, const struct mqtt_will *w)

@@ -73,7 +73,8 @@ foreach(function delivery_mapped import_answer delivery_publish_inside shadows_f
 endforeach()
 
 # Permissions and rate limits.
-midge_warnings_for(test_guard_sim.c test_guards.c)
+midge_warnings_for(test_guard_sim.c test_guards.c test_revocations.c)
+midge_test(test_revocations test_revocations.c)
 midge_test(test_guards test_guards.c)
 target_link_libraries(test_guards PRIVATE midge-sim-alloc)
 midge_test(test_guard_sim test_guard_sim.c)

@@ -1,0 +1,283 @@
+#include "client/login_record.h"
+
+#include "account/callout.h"
+#include "account/claimed.h"
+#include "client/client_private.h"
+#include "client/urls.h"
+
+#include <midge/json.h>
+#include <openssl/evp.h>
+
+struct stored_jwt {
+    slice account, user, signer; /* The signer is empty if it is the account. */
+    int64_t issued;
+    uint64_t scope; /* a digest of the signing key's scope; 0: it has none */
+    bool bearer;    /* the account must allow bearer JWTs */
+    bool defaults;  /* the account's default permissions apply */
+};
+
+/* Every member is optional. */
+struct record {
+    struct stored_jwt jwt, presented; /* as `user` and `presented` of struct login */
+    bool has_jwt, has_presented;
+    slice callout;     /* the issuer of the configured auth callout */
+    slice nkey;        /* of a configured user */
+    uint64_t password; /* a keyed digest of the configured name, and password or token */
+    uint64_t key;      /* identifies that digest's key */
+    uint64_t site;     /* a digest of the site's name; 0: it has none */
+};
+
+#define ROW(T, member, kind) \
+    CODEC_JSON_FIELD(struct T, member, #member, CODEC_JSON_T_##kind, CODEC_JSON_OMIT_EMPTY)
+
+static const struct codec_json_field jwt_fields[] = {
+    ROW(stored_jwt, account, STRING), ROW(stored_jwt, user, STRING), ROW(stored_jwt, signer, STRING),
+    ROW(stored_jwt, issued, INT),     ROW(stored_jwt, scope, UINT),  ROW(stored_jwt, bearer, BOOL),
+    ROW(stored_jwt, defaults, BOOL),
+};
+static const struct codec_json_table jwt_table = CODEC_JSON_TABLE("jwt", struct stored_jwt, jwt_fields);
+
+static const struct codec_json_field record_fields[] = {
+    CODEC_JSON_FIELD_OBJECT(struct record, jwt, has_jwt, "jwt", CODEC_JSON_OMIT_EMPTY, &jwt_table),
+    CODEC_JSON_FIELD_OBJECT(struct record, presented, has_presented, "presented", CODEC_JSON_OMIT_EMPTY,
+                            &jwt_table),
+    ROW(record, callout, STRING),
+    ROW(record, nkey, STRING),
+    ROW(record, password, UINT),
+    ROW(record, key, UINT),
+    ROW(record, site, UINT),
+};
+static const struct codec_json_table record_table = CODEC_JSON_TABLE("login", struct record, record_fields);
+
+static const char no_memory[] = "out of memory", forbidden[] = "its user may no longer publish there";
+
+/* ---- digests ---- */
+
+/* Stores the first 64 bits of the SHA-256 of the parts, each with a NUL after it. Returns false on allocation
+ * failure. */
+static bool digest(const slice *parts, size_t count, uint64_t *out)
+{
+    uint8_t bytes[EVP_MAX_MD_SIZE];
+    EVP_MD_CTX *ctx = EVP_MD_CTX_new();
+    bool ok = ctx != NULL && EVP_DigestInit_ex(ctx, EVP_sha256(), NULL) == 1;
+    for (size_t i = 0; ok && i < count; i++)
+        ok = EVP_DigestUpdate(ctx, slice_ptr(parts[i]), parts[i].len) == 1 &&
+             EVP_DigestUpdate(ctx, "", 1) == 1;
+    ok = ok && EVP_DigestFinal_ex(ctx, bytes, NULL) == 1;
+    EVP_MD_CTX_free(ctx);
+    *out = 0;
+    for (size_t i = 0; ok && i < sizeof *out; i++)
+        *out = *out << 8 | bytes[i];
+    return ok;
+}
+
+static bool digest_scope(const struct claim_signer *signer, uint64_t *out)
+{
+    *out = 0;
+    return signer == NULL || !signer->scoped || digest(&signer->scope, 1, out);
+}
+
+static bool digest_site(struct client_host *h, bool is_leaf, uint64_t *out)
+{
+    struct codec_info info = {0};
+    client_urls_fill(h, false, &info);
+    *out = 0;
+    return !is_leaf ||
+           digest(info.cluster.len > 0 ? &info.cluster : &client_settings(h)->info.server_name, 1, out);
+}
+
+struct credentials {
+    slice name, secret;
+};
+
+/* Returns the credentials of this user, or for NULL the single ones that apply to MQTT clients. */
+static struct credentials credentials_of(struct client_host *h, const struct user *u)
+{
+    const struct auth_own *own = &client_settings(h)->mqtt.auth;
+    const struct accounts_single *single = accounts_single(accounts_now(&h->accounts));
+    if (u != NULL)
+        return (struct credentials){u->name, u->password};
+    if (own->on)
+        return (struct credentials){own->user, own->token.len > 0 ? own->token : own->password};
+    return (struct credentials){single->user, single->token.len > 0 ? single->token : single->password};
+}
+
+/* Sets `password` and `key`. A plaintext password needs a secret key, which ends with the process. The salt
+ * of a bcrypt hash is secret enough, but each server may have another one, so its key is the server's name.
+ */
+static bool digest_password(struct client_host *h, struct credentials c, bool bcrypt, struct record *r)
+{
+    const slice parts[] = {bcrypt ? client_settings(h)->info.server_name
+                                  : slice_make(h->seed, CODEC_NKEY_KEY),
+                           c.name, c.secret};
+    return digest(parts, 1, &r->key) && digest(parts, 3, &r->password);
+}
+
+/* ---- writing ---- */
+
+static bool describe_jwt(const struct jwt *user, const struct jwt *account, bool called_out,
+                         struct stored_jwt *out)
+{
+    const struct claim_signer *signer = login_signer(account, user->issuer);
+    const struct claim_user_limits *limits =
+        signer != NULL && signer->scoped ? &signer->template : &user->user.limits;
+    *out = (struct stored_jwt){.account = account->subject,
+                               .user = user->subject,
+                               .signer = signer != NULL ? signer->key : SLICE_EMPTY,
+                               .issued = user->issued,
+                               .bearer = limits->bearer && !called_out,
+                               .defaults = !claimed_has_rules(&limits->permissions)};
+    return digest_scope(signer, &out->scope);
+}
+
+static bool describe_login(const struct login *l, struct record *r)
+{
+    r->has_jwt = l->account != NULL;
+    r->has_presented = l->presented != NULL;
+    r->callout = r->has_jwt ? SLICE_EMPTY : l->user->issuer;
+    return (l->account == NULL || describe_jwt(l->user, l->account, l->called_out, &r->jwt)) &&
+           (l->presented == NULL || describe_jwt(l->presented, l->presented_account, false, &r->presented));
+}
+
+static bool describe_configured(const struct client *c, struct record *r, bool *configured)
+{
+    const struct accounts *t = accounts_now(&c->host->accounts);
+    const struct codec_connect said = client_options_so_far(c);
+    /* The hidden user of clients without credentials has another name in each process. */
+    if (accounts_is_hidden_user(t, said.user))
+        return true;
+    if (said.nkey.len > 0 && accounts_has_nkeys(t)) {
+        r->nkey = said.nkey;
+        return true;
+    }
+    const struct user *u = accounts_user(t, said.user, false);
+    const struct credentials credentials = credentials_of(c->host, u);
+    *configured = u != NULL;
+    return credentials.secret.len == 0 ||
+           digest_password(c->host, credentials, accounts_is_bcrypt(credentials.secret), r);
+}
+
+bool login_record_write(const struct client *c, bool is_leaf, struct codec_out *out, bool *configured)
+{
+    const struct login *login = client_login_of(c);
+    struct codec_json_writer w = codec_json_writer_on(out);
+    struct record r = {.has_jwt = false};
+    *configured = false;
+    if (!(login != NULL ? describe_login(login, &r) : describe_configured(c, &r, configured)))
+        return false;
+    if (login == NULL && r.nkey.len == 0 && r.key == 0 && !*configured)
+        return true;
+    if (!digest_site(c->host, is_leaf, &r.site))
+        return false;
+    codec_json_write(&w, &record_table, &r);
+    return codec_out_ok(out);
+}
+
+/* ---- checking ---- */
+
+static const char *check_defaults(const struct login_record_check *c, const struct account_claims *a)
+{
+    bool none;
+    uint64_t seed;
+    env_random(c->host->env, &seed, sizeof seed);
+    struct permissions *p = claimed_permissions(&a->defaults, a->callout.users.count > 0, seed, &none);
+    if (p == NULL && !none)
+        return "the account's default permissions cannot be compiled";
+    bool allowed = permissions_publish(p, NULL, c->subject);
+    permissions_unref(p);
+    return allowed ? NULL : forbidden;
+}
+
+/* The account of a presented JWT may not be loaded, and a leaf node that shares a store may not have any. */
+static const char *check_jwt_user(struct login_record_check *c, const struct accounts *t,
+                                  const struct stored_jwt *j, bool gives_permissions)
+{
+    struct trust *trust = accounts_trust(t);
+    const struct jwt *account = trust == NULL ? NULL : accounts_claims(t, j->account);
+    uint64_t scope;
+    if (account == NULL) {
+        c->incomplete = true;
+        return NULL;
+    }
+    const struct claim_signer *signer = login_signer(account, j->signer);
+    if (!trust_admits(trust, j->account) || !trust_has(trust, account->issuer))
+        return "its account is no longer trusted";
+    if (login_is_revoked(&account->account.revocations, j->user, j->issued))
+        return "its user was revoked";
+    if (!digest_scope(signer, &scope))
+        return no_memory;
+    if (scope != j->scope ||
+        (signer == NULL && (j->signer.len > 0 || trust_is_strict(trust, account->issuer))))
+        return "its user's signing key was removed or has another scope";
+    if (j->bearer && account->account.limits.disallow_bearer)
+        return "its account no longer allows bearer JWTs";
+    return gives_permissions && j->defaults ? check_defaults(c, &account->account) : NULL;
+}
+
+/* Returns `why` for a user or issuer that this server lacks, unless the login was at another site. */
+static const char *refuse_unknown(struct login_record_check *c, const struct record *r, const char *why)
+{
+    uint64_t site;
+    if (!digest_site(c->host, c->is_leaf, &site))
+        return no_memory;
+    c->incomplete = c->record.len > 0 && r->site != site;
+    return c->incomplete ? NULL : why;
+}
+
+static const char *check_callout_user(struct login_record_check *c, const struct accounts *t,
+                                      const struct record *r)
+{
+    const struct callout_config *callout = accounts_callout(t);
+    return callout != NULL && slice_eq(callout->issuer, r->callout)
+               ? NULL
+               : refuse_unknown(c, r, "the auth callout was removed or has another issuer");
+}
+
+/* Only a server that has the digest's key can notice a change. */
+static const char *check_password(struct client_host *h, const struct user *u, const struct record *r)
+{
+    for (int bcrypt = 0; r->key != 0 && bcrypt < 2; bcrypt++) {
+        struct record now;
+        if (!digest_password(h, credentials_of(h, u), bcrypt, &now))
+            return no_memory;
+        if (now.key == r->key && now.password != r->password)
+            return "its user has another password";
+    }
+    return NULL;
+}
+
+static const char *check_configured_user(struct login_record_check *c, const struct accounts *t,
+                                         const struct record *r)
+{
+    const struct user *u = accounts_user(t, r->nkey.len > 0 ? r->nkey : c->user, r->nkey.len > 0);
+    if (u == NULL || u->account != c->account)
+        return refuse_unknown(c, r, "the account does not have its user");
+    if ((u->connection_types & (ACCOUNT_CONN_MQTT | ACCOUNT_CONN_MQTT_WS)) == 0 ||
+        !permissions_publish(u->permissions, NULL, c->subject))
+        return forbidden;
+    return check_password(c->host, u, r);
+}
+
+const char *login_record_refusal(struct login_record_check *c)
+{
+    const struct accounts *t = accounts_now(&c->host->accounts);
+    uint8_t room[1024];
+    struct codec_arena arena = codec_arena_on(room, sizeof room);
+    const struct codec_json_options options = {.arena = &arena, .borrow = true};
+    struct codec_json_error error;
+    struct record r = {.has_jwt = false};
+    if (c->record.len > 0 && !codec_json_read(&record_table, &r, c->record, &options, &error))
+        return "its login cannot be read";
+    if (accounts_find(t, c->account->name) != c->account)
+        return "its account was removed";
+    if (r.has_jwt) {
+        const char *why = check_jwt_user(c, t, &r.jwt, true);
+        return why == NULL && r.has_presented ? check_jwt_user(c, t, &r.presented, false) : why;
+    }
+    if (r.callout.len > 0)
+        return check_callout_user(c, t, &r);
+    if (c->configured || r.nkey.len > 0)
+        return check_configured_user(c, t, &r);
+    c->incomplete = accounts_trust(t) != NULL;
+    return check_password(c->host, NULL, &r);
+}

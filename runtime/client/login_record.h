@@ -1,0 +1,34 @@
+/* login_record.h: a client's login as JSON, for a publish after its connection has ended, such as a will.
+ *
+ * The record outlasts the process, and other users may read it. So it has no JWT, and nothing against which a
+ * password can be guessed. A check applies the changes that would have closed the connection, except the
+ * passing of time: an expiry ends a connection, and that is what a will reports.
+ *
+ * A leaf node that shares its hub's store has users of its own. So a record names its *site*: the cluster or
+ * server if that dials leaf connections (`is_leaf`), and otherwise nothing. Another site need not know the
+ * user.
+ *
+ * The functions run on a loop that is online. A record has less than 1 KiB. */
+#ifndef CLIENT_LOGIN_RECORD_H
+#define CLIENT_LOGIN_RECORD_H
+
+#include "client/client_protocol.h"
+
+/* Appends the record of an authenticated MQTT client, or nothing for an anonymous one. *configured is
+ * set if that name is one of the configuration's `users`. Returns false on allocation failure. */
+bool login_record_write(const struct client *c, bool is_leaf, struct codec_out *out, bool *configured);
+
+struct login_record_check {
+    struct client_host *host;
+    const struct account *account; /* in which the message is to be published */
+    slice subject;
+    slice record; /* untrusted; may be empty */
+    slice user;
+    bool configured, is_leaf;
+    bool incomplete; /* output: this server cannot know whether the user was revoked */
+};
+
+/* Returns why the user may no longer publish to the subject, as a static text, or NULL. */
+const char *login_record_refusal(struct login_record_check *c);
+
+#endif
