@@ -75,6 +75,7 @@ struct journal {
     size_t edit_cap;
     bool may_repeat;
     bool damaged;
+    bool torn;
 };
 
 /* Version 2 writes a zero before the number. A release that knows only version 1 would skip and delete a
@@ -219,6 +220,19 @@ static int add_edit(struct journal *j, const struct journal_entry *e)
     return 0;
 }
 
+/* Returns true if an entry was begun at that offset. A write fills its last page with zeros, but the next
+ * page of a reused file has the bytes of an earlier generation. */
+static bool has_remains(const struct leftover *l, size_t at)
+{
+    slice s = slice_from(buf_view(&l->bytes), at);
+    for (size_t i = 0; i < s.len && (at + i) % DISK_PAGE != 0; i++) {
+        if (s.ptr[i] != 0)
+            return true;
+    }
+    return s.len >= ENTRY_HEAD && get_u64(s.ptr + 8) == l->generation && get_u16(s.ptr + 6) > 0 &&
+           get_u16(s.ptr + 6) <= JOURNAL_KINDS;
+}
+
 /* Valid entries after an invalid one belong to a torn group, or follow damage. They are not repeated. Three
  * kinds state what was durable before they were written, so they still cancel earlier entries. Otherwise an
  * old removal could hit the stream that has the name now, or old bytes a block that was rewritten. */
@@ -232,6 +246,7 @@ static int read_past_damage(struct journal *j, const struct leftover *l, slice s
     const struct hash_key key = key_of(salt);
     while (rc == 0 && s.len >= ENTRY_HEAD + STORE_SUM_SIZE) {
         size_t n = get_u64(s.ptr + 8) == generation ? read_entry(s, &key, generation, &e) : 0;
+        j->torn |= n > 0;
         j->damaged |= n > 0 && (get_u32(s.ptr + 20) & OPENS_GROUP) != 0;
         j->damaged |= n > 0 && e.kind == JOURNAL_VOID && e.offset > invalid_at;
         if (n > 0 && (e.kind == JOURNAL_MKDIR || e.kind == JOURNAL_VOID))
@@ -256,6 +271,7 @@ static int read_entries(struct journal *j, size_t index, slice s, const struct h
         if (!e.continued)
             whole = j->edit_count;
     }
+    j->torn |= whole < j->edit_count || has_remains(&j->left[index], j->left[index].bytes.len - s.len);
     j->edit_count = whole;
     j->left[index].has_edits = whole > before;
     return rc == 0 ? read_past_damage(j, &j->left[index], s) : rc;
@@ -476,6 +492,11 @@ int journal_replayed(struct journal *j)
 bool journal_was_damaged(const struct journal *j)
 {
     return j->damaged;
+}
+
+bool journal_was_torn(const struct journal *j)
+{
+    return j->torn;
 }
 
 bool journal_follows_crash(const struct journal *j)

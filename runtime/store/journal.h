@@ -91,6 +91,8 @@ int journal_secure_edits(struct journal *);
 int journal_replayed(struct journal *);
 /* [any thread] Returns true if a leftover segment has lost entries that were durable. */
 bool journal_was_damaged(const struct journal *);
+/* [any thread] Returns true if a leftover segment has a part of a write, whether that was durable or not. */
+bool journal_was_torn(const struct journal *);
 /* [any thread] Returns true if the last process has left a segment, as it does without a clean stop. */
 bool journal_follows_crash(const struct journal *);
 /* Returns true while a later start could repeat those edits. */

@@ -92,6 +92,12 @@ int storage_open(const struct storage_options *opt, struct storage **out)
                      "JetStream found damage in the journal in \"%s\". After a power cut, the changes that "
                      "follow the damage may be lost. This start cannot notice a missing block",
                      st->dir);
+    else if (journal_was_torn(st->journal))
+        storage_warn(st,
+                     "JetStream discards an incomplete write at the end of the journal in \"%s\". A crash or "
+                     "a failed write leaves that before anything in it is acknowledged. If the file was "
+                     "damaged instead, the last acknowledged changes may be lost",
+                     st->dir);
     st->may_repeat = journal_may_repeat(st->journal);
     queue_init(&st->waiting);
     queue_init(&st->bulk);

@@ -103,7 +103,11 @@ static enum store_rc write_whole(struct tier *t, const char *path, slice frame, 
         rc = ensure_file(t, path);
     if (rc == STORE_OK && records_place)
         rc = place_record(t->service, t->options.host.dir);
-    return rc == STORE_OK ? files_write(disk, path, frame, t->options.host.dir) : rc;
+    if (rc == STORE_OK)
+        rc = files_write(disk, path, frame, t->options.host.dir);
+    if (rc == STORE_OK) /* The manifest is saved anyway. tier_open tries again, and logs a failure. */
+        (void)tier_witness_create(disk, t->options.host.dir);
+    return rc;
 }
 
 static bool write_batch(struct tier_job *job)

@@ -5,6 +5,7 @@
 #include "base/crc32c.h"
 #include "store/files.h"
 #include "store/keyring.h"
+#include "store/storage_edit.h"
 #include "tier/place.h"
 #include "tier/record.h"
 
@@ -154,6 +155,15 @@ enum store_rc tier_file_read(struct disk *disk, const struct store_keys *keys, c
     else if (rc == STORE_NOT_FOUND && (rc = tier_file_find(disk, dir, TIER_PLACE_FILE)) == STORE_OK)
         rc = STORE_CORRUPT;
     buf_free(&bytes);
+    return rc;
+}
+
+enum store_rc tier_witness_create(struct disk *disk, const char *dir)
+{
+    char path[DISK_PATH_MAX];
+    enum store_rc rc = tier_file_find(disk, dir, TIER_WITNESS);
+    if (rc == STORE_NOT_FOUND && files_path(path, dir, TIER_WITNESS))
+        rc = files_rc(storage_write_at(disk, path, DISK_CREATE, 0, SLICE_EMPTY));
     return rc;
 }
 

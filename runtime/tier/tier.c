@@ -250,7 +250,8 @@ bool tier_is_stored(const struct tier_host *host)
 {
     struct disk *disk = host->service->env->disk;
     return tier_file_find(disk, host->dir, TIER_FILE) != STORE_NOT_FOUND ||
-           tier_file_find(disk, host->dir, TIER_PLACE_FILE) != STORE_NOT_FOUND;
+           tier_file_find(disk, host->dir, TIER_PLACE_FILE) != STORE_NOT_FOUND ||
+           tier_file_find(disk, host->dir, TIER_WITNESS) == STORE_OK;
 }
 
 static slice copy_text(char **to, slice text)
@@ -294,6 +295,29 @@ static bool has_plain_segment(const struct manifest *m)
     return i < m->count;
 }
 
+/* Creates the witness of a loaded manifest, or reports once that only the witness is left. A replica gets its
+ * manifest back from its Raft snapshot and log. */
+static void review_witness(const struct tier *t)
+{
+    char path[DISK_PATH_MAX];
+    struct disk *disk = t->service->env->disk;
+    const char *dir = t->options.host.dir;
+    enum store_rc rc = STORE_OK;
+    if (t->manifest.version > 0) {
+        rc = tier_witness_create(disk, dir);
+    } else if (!t->options.replicated && tier_file_find(disk, dir, TIER_WITNESS) == STORE_OK &&
+               tier_file_find(disk, dir, TIER_FILE) == STORE_NOT_FOUND &&
+               files_path(path, dir, TIER_WITNESS)) {
+        tier_log(t, 3,
+                 "has lost " TIER_FILE " and " TIER_PLACE_FILE ", and starts without any messages before "
+                 "sequence %llu that its tier has. Their objects stay: see `midge tier recover`",
+                 (unsigned long long)local_state(t).first);
+        rc = files_rc(disk_unlink(disk, path));
+    }
+    if (rc != STORE_OK)
+        tier_log(t, 2, "cannot update \"%s/" TIER_WITNESS "\": %s", dir, store_rc_text(rc));
+}
+
 enum store_rc tier_open(const struct tier_options *o, struct tier **out)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
@@ -306,6 +330,8 @@ enum store_rc tier_open(const struct tier_options *o, struct tier **out)
                  tier_file_find(t->service->env->disk, o->host.dir, TIER_FILE) == STORE_NOT_FOUND
                      ? "it is missing"
                      : tier_stored_error(rc));
+    else
+        review_witness(t);
     bool has_history = t->manifest.version > 0 || rc == STORE_CORRUPT;
     if (rc == STORE_CORRUPT && o->replicated) { /* The Raft snapshot and log have the same manifest. */
         tier_observe(t);

@@ -259,7 +259,121 @@ static void a_new_key_warns_of_plain_objects(void)
     close_rig();
 }
 
+/* ---- incomplete writes ---- */
+
+static void an_incomplete_end_of_the_journal_is_reported(void)
+{
+    for (unsigned damaged = 0; damaged < 2; damaged++) {
+        open_rig(1, "");
+        CU_ASSERT(create(",\"description\":\"last-group\""));
+        crash();
+        if (damaged)
+            damage(JOURNAL, "last-group", false);
+        rig_start(r, 0);
+        CU_ASSERT_EQUAL(logged("discards an incomplete write"), damaged);
+        close_rig();
+    }
+}
+
+static void an_incomplete_end_of_the_last_block_is_reported(void)
+{
+    for (size_t cut = 0; cut < 36; cut += 7) {
+        struct byte_buf file = {0};
+        open_rig(1, "");
+        CU_ASSERT(create("") && rig_await(r, 0, "s.0", "", "\"seq\":1}"));
+        rig_stop(r, 0);
+        rig_start(r, 0);
+        CU_ASSERT(rig_await(r, 0, "s.0", "cut", "\"seq\":3}"));
+        crash();
+        CU_ASSERT_EQUAL(files_read(disk_of(0), RIG_STREAM_DIR "/msgs/1.blk", UINT32_MAX, &file), STORE_OK);
+        file.len -= cut;
+        CU_ASSERT_EQUAL(files_write_plain(disk_of(0), RIG_STREAM_DIR "/msgs/1.blk", buf_view(&file)),
+                        STORE_OK);
+        buf_free(&file);
+        rig_start(r, 0);
+        CU_ASSERT(
+            rig_await(r, 0, "$JS.API.STREAM.INFO.S", "", cut > 0 ? "\"messages\":2," : "\"messages\":3,"));
+        CU_ASSERT_EQUAL(logged("after sequence 2, are incomplete"), cut > 0);
+        close_rig();
+    }
+}
+
+/* ---- missing files ---- */
+
+#define MISSING "stream 'A > S' is missing"
+
+static void a_missing_stream_is_named_once(void)
+{
+    for (unsigned n = 0; n < 4; n++) {
+        bool is_in_journal = n / 2;
+        open_rig(1, "");
+        CU_ASSERT(create("") && rig_await(r, 0, "s.0", "", "\"seq\":1}"));
+        if (is_in_journal)
+            crash();
+        else
+            rig_stop(r, 0);
+        CU_ASSERT_EQUAL(files_remove_tree(disk_of(0), n % 2 ? "/data/jetstream/A" : RIG_STREAM_DIR),
+                        STORE_OK);
+        for (unsigned starts = 0; starts < 2; starts++) {
+            rig_start(r, 0);
+            CU_ASSERT(rig_await_monitor(r, 0, "HEALTHZ", "\"status\":\"ok\""));
+            CU_ASSERT_EQUAL(logged(is_in_journal ? "'A > S' had no directory" : MISSING), 1);
+            rig_stop(r, 0);
+        }
+        close_rig();
+    }
+}
+
+/* The server ends in each call to the disk, and after the last one. */
+static void a_deleted_stream_is_not_missing(void)
+{
+    for (unsigned n = 0; n < 8; n++) {
+        bool purges = n / 2 % 2, interrupted = true;
+        enum sim_end how = n % 2 ? SIM_END_POWER : SIM_END_KILL;
+        for (unsigned call = 1; interrupted; call++) {
+            open_rig(1, TIER);
+            CU_ASSERT(create(n / 4 ? TIERED : "") && rig_await(r, 0, "s.0", "", "\"seq\":1}"));
+            rig_stop(r, 0);
+            CU_ASSERT_EQUAL(files_sync_tree(disk_of(0), "/data"), STORE_OK);
+            rig_start(r, 0);
+            struct sim_client *c = rig_client(r, 0, purges);
+            sim_server_end_at(r->servers[0], how, call);
+            sim_client_send(c, "PUB $JS.API.%s _A.1 0\r\n\r\n",
+                            purges ? "ACCOUNT.PURGE.A" : "STREAM.DELETE.S");
+            rig_run(r, 200 * RIG_MS);
+            interrupted = sim_server_is_cut_off(r->servers[0]);
+            sim_server_end(r->servers[0], how);
+            rig_start(r, 0);
+            CU_ASSERT(interrupted || rig_await(r, 0, "$JS.API.STREAM.INFO.S", "", "not found"));
+            CU_ASSERT_EQUAL(logged(MISSING) + logged("had no directory") + logged("has lost tier.db"), 0);
+            close_rig();
+        }
+    }
+}
+
+static void the_loss_of_both_files_of_a_tier_is_reported_once(void)
+{
+    open_rig(1, TIER);
+    CU_ASSERT(create(TIERED) && rig_await(r, 0, "s.1", "", "\"seq\":3}"));
+    await_checkpoint();
+    rig_stop(r, 0);
+    CU_ASSERT_EQUAL(disk_unlink(disk_of(0), RIG_STREAM_DIR "/tier.db"), 0);
+    CU_ASSERT_EQUAL(disk_unlink(disk_of(0), RIG_STREAM_DIR "/tier.place"), 0);
+    for (unsigned starts = 0; starts < 2; starts++) {
+        rig_start(r, 0);
+        CU_ASSERT(rig_await(r, 0, "s.1", "", "\"seq\""));
+        CU_ASSERT(logged("has lost tier.db") == 1 && logged("before sequence 4 ") == 1);
+        rig_stop(r, 0);
+    }
+    close_rig();
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(an_incomplete_end_of_the_journal_is_reported),
+    UNIT_TEST(an_incomplete_end_of_the_last_block_is_reported),
+    UNIT_TEST(a_missing_stream_is_named_once),
+    UNIT_TEST(a_deleted_stream_is_not_missing),
+    UNIT_TEST(the_loss_of_both_files_of_a_tier_is_reported_once),
     UNIT_TEST(damage_to_the_last_group_of_the_journal_is_reported),
     UNIT_TEST(a_lost_list_of_blocks_is_reported),
     UNIT_TEST(a_cut_end_of_the_last_block_is_reported_after_some_minutes),

@@ -1,6 +1,7 @@
 #include "jetstream/directory/changes.h"
 
 #include "jetstream/directory/adopt_list.h"
+#include "jetstream/directory/known_streams.h"
 #include "jetstream/directory/reseal.h"
 
 #include <stdarg.h>
@@ -227,7 +228,7 @@ static bool move_stream(struct pass *p, slice stream)
             (check(c, root_replay_stream(r, &name)) &&
              check(c, root_make_only_copy(r, &name, c->found.owner.member ? c->now : STORE_TIME_NONE)))) &&
            check(c, list_for_adoption(c, r, &name, p->to)) && check(c, reseal_stream(r, &name, p->to)) &&
-           check(c, root_move(r, from, to));
+           check(c, known_streams_remove(r, p->from, stream, NULL)) && check(c, root_move(r, from, to));
 }
 
 static bool move_if_wanted(void *ctx, slice account, slice stream)

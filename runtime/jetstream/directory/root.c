@@ -4,6 +4,7 @@
 #include "jetstream/config/consumer_config.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/stream_store.h"
+#include "jetstream/directory/known_streams.h"
 #include "raft/replay.h"
 
 #include <stdarg.h>
@@ -64,7 +65,7 @@ void root_clean_staging(const struct store_root *r)
     bool listed = root_path(r, dir, ROOT_STAGING) && files_list_dir(r->disk, dir, &list) == STORE_OK;
     for (size_t i = 0; listed && i < list.count; i++) {
         if (slice_starts(slice_str(list.names[i]), SLICE_LIT(ROOT_OWN_PREFIX)) ||
-            !files_path(path, dir, list.names[i]))
+            strcmp(list.names[i], KNOWN_STREAMS_NAME) == 0 || !files_path(path, dir, list.names[i]))
             continue;
         if (list.is_dir[i]) /* The next start tries again after a failure. */
             (void)files_remove_tree(r->disk, path);

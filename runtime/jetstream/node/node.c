@@ -1,3 +1,4 @@
+#include "jetstream/directory/known_streams.h"
 #include "jetstream/node/replica/replica.h"
 #include "account/mapping.h"
 #include "account/share.h"
@@ -206,6 +207,20 @@ static void publish_limits(struct js_node *n, const struct js_node_limits *l)
     atomic_store(&n->no_stale_reads, l->no_stale_reads);
 }
 
+/* Replays the journal, and warns of the streams whose directories are missing. */
+static bool open_storage(struct js_node *n, const struct js_node_options *o, char err[JS_NODE_ERROR_MAX])
+{
+    struct byte_buf missing = {0};
+    known_streams_find_missing(&n->root, &missing, o->log);
+    bool ok = js_writer_open(&n->writer, o, n->dir, err);
+    if (ok)
+        known_streams_report(&n->root, buf_view(&missing), o->log);
+    if (ok && o->clustering.on)
+        known_streams_clear(&n->root, o->log);
+    buf_free(&missing);
+    return ok;
+}
+
 struct js_node *js_node_new(const struct js_node_options *o, char err[JS_NODE_ERROR_MAX])
 {
     struct js_node *n = calloc(1, sizeof *n);
@@ -224,10 +239,9 @@ struct js_node *js_node_new(const struct js_node_options *o, char err[JS_NODE_ER
                                                .meta_bytes = o->clustering.meta_bytes,
                                                .no_stale_reads = o->clustering.no_stale_reads});
     bool ok = keep_options(n, o) && js_store_dir_open(n, err) && js_store_dir_survey(n, &found, err) &&
-              js_writer_open(&n->writer, o, n->dir, err) &&
-              (!found.before_replay || js_store_dir_survey(n, &found, err)) && make_shards(n) &&
-              js_store_dir_claim(n, &found, err) && js_set_aside_open(n) && make_engines(n) &&
-              js_clustered_open(n);
+              open_storage(n, o, err) && (!found.before_replay || js_store_dir_survey(n, &found, err)) &&
+              make_shards(n) && js_store_dir_claim(n, &found, err) && js_set_aside_open(n) &&
+              make_engines(n) && js_clustered_open(n);
     owner_survey_free(&found);
     if (!ok) {
         js_node_free(n);

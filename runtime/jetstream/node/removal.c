@@ -1,6 +1,7 @@
 #include "jetstream/node/replica/replica.h"
 
 #include "base/sync_exemption.h"
+#include "jetstream/directory/known_streams.h"
 #include "jetstream/directory/reseal.h"
 
 static const struct {
@@ -182,6 +183,8 @@ enum store_rc js_remove(struct js_node *n, const struct js_removal *r)
     }
     if (!path_of(n, r, path))
         return r->hosted != NULL ? STORE_OK : STORE_NOT_FOUND;
+    if (n->clustered == NULL && r->name.consumer.len == 0)
+        (void)known_streams_remove(&n->root, r->name.account, r->name.stream, n->options.log);
     enum store_rc rc = !deletes ? keep(n, r, path)
                        : r->group.len > 0 || r->name.stream.len > 0
                            ? root_delete(&n->root, path)

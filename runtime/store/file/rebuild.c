@@ -104,6 +104,16 @@ static void report_damage(struct rebuild *rb, const struct block *b, const struc
         fs_add_lost(rb->fs, 0, 0, d->len);
 }
 
+static void report_torn_end(struct rebuild *rb, const struct block *b, size_t bytes)
+{
+    fs_log(rb->fs, 2,
+           "The last %zu bytes of block %u, after sequence %llu, are incomplete and are discarded. A crash "
+           "leaves that of a write before its fsync. If the file was damaged instead, this copy has lost "
+           "acknowledged changes",
+           bytes, b->index, (unsigned long long)(b->last > rb->floor ? b->last : rb->floor));
+    fs_add_lost(rb->fs, 0, 0, bytes);
+}
+
 /* An erased record has lost its time, but its tombstone has it. */
 static void see(struct rebuild *rb, uint64_t seq, int64_t ts)
 {
@@ -214,7 +224,7 @@ static enum store_rc scan(struct rebuild *rb, struct block *b, struct byte_buf *
             (d.tail || (ends_in_zeros(plain->ptr, &d) && !storage_lost_claims(rb->fs->host.port)))) {
             rb->torn = true;
             rb->good_end = d.at;
-            fs_add_lost(rb->fs, 0, 0, plain->len - d.at);
+            report_torn_end(rb, b, plain->len - d.at);
             break;
         }
         if (!rb->damaged)

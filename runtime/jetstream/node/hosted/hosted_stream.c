@@ -5,6 +5,7 @@
 #include "delivery/msg_trace_request.h"
 #include "jetstream/stream/headers.h"
 #include "jetstream/config/stream_store.h"
+#include "jetstream/directory/known_streams.h"
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/replica/replica.h"
 #include "jetstream/stream/batch_limits.h"
@@ -777,6 +778,9 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
     (void)hosted_redrive_listen(h, false, TAG_REDRIVE); /* unsubscribing cannot fail */
     hosted_consumers_drop_prepared(h);
     storage_plug(h->shard->host.port); /* The consumers and the stream share a group. */
+    if (destroy && hosted_stream_is_open(h) && h->dir != NULL && h->shard->node->clustered == NULL)
+        known_streams_remove_later(&h->shard->node->root, h->shard->host.port, h->account->name,
+                                   slice_str(h->name), h->shard->node->options.log);
     while (h->consumer_replicas != NULL)
         consumer_replica_close(h->consumer_replicas, destroy);
     while (h->consumers.count > 0)

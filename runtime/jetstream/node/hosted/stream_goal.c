@@ -1,10 +1,14 @@
+#include "jetstream/directory/known_streams.h"
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/replica/replica.h"
 #include "jetstream/stream/restored.h"
 
 static void end(struct js_goal *g, enum js_goal_result result)
 {
+    const struct js_node *n = g->shard->node;
     js_preload_end(&g->preload);
+    if (result == JS_GOAL_OPENED && g->stream->dir != NULL && n->clustered == NULL)
+        known_streams_add(&n->root, g->stream->account->name, slice_str(g->stream->name), n->options.log);
     if (result == JS_GOAL_NOT_OPENED)
         hosted_stream_close(g->stream, false);
     if (result != JS_GOAL_INTERRUPTED)

@@ -1,0 +1,36 @@
+/* known_streams.h: records which file streams a single server has, so that a start can name a missing one.
+ *
+ * A stream's *entry* is the empty file KNOWN_STREAMS_DIR/ACCOUNT/STREAM. The server creates it whenever it
+ * has opened the stream, without an fsync, and removes it durably before the stream's directory. An entry
+ * only causes a warning. So these functions log a failure, and the server goes on.
+ *
+ * The directory's name lacks ROOT_OWN_PREFIX. So 0.3.0 deletes it as the Go server does, and their deletes of
+ * streams cause no warning. root.h says who may call these functions. */
+#ifndef JETSTREAM_DIRECTORY_KNOWN_STREAMS_H
+#define JETSTREAM_DIRECTORY_KNOWN_STREAMS_H
+
+#include "jetstream/directory/root.h"
+
+#define KNOWN_STREAMS_NAME "known-streams"
+#define KNOWN_STREAMS_DIR  ROOT_STAGING "/" KNOWN_STREAMS_NAME
+
+struct log;
+
+/* Creates the entry of a stream that is durable. */
+void known_streams_add(const struct store_root *, slice account, slice stream, struct log *);
+/* Removes the entry of a stream, or all those of an account if `stream` is empty, and fsyncs that. The log
+ * may be NULL. */
+enum store_rc known_streams_remove(const struct store_root *, slice account, slice stream, struct log *);
+/* [owner of the port] Removes a stream's entry. That is durable with the port's next job. */
+void known_streams_remove_later(const struct store_root *, struct storage_port *, slice account, slice stream,
+                                struct log *);
+/* Removes all entries, and fsyncs that. A cluster's member has the assignments instead. */
+void known_streams_clear(const struct store_root *, struct log *);
+
+/* Appends the streams that have an entry and no directory, and changes no file. Call it before the journal is
+ * replayed, which can create a directory again without its messages. */
+void known_streams_find_missing(const struct store_root *, struct byte_buf *missing, struct log *);
+/* After the replay, warns of those that the journal has not deleted, and removes their entries. */
+void known_streams_report(const struct store_root *, slice missing, struct log *);
+
+#endif
