@@ -1,7 +1,8 @@
 /* Losses that a user's settings or requests cause. The log reports each once, and nothing where no message is
- * lost. Every case runs on one server and with three replicas. */
+ * lost. Most cases run on one server and with three replicas. */
 #include "sim/cluster_rig.h"
 #include "sim/events.h"
+#include "sim/volume_snapshot.h"
 #include "unit.h"
 
 #include <stdlib.h>
@@ -298,7 +299,109 @@ static void an_eviction_for_a_schedule_is_logged(void)
     }
 }
 
+/* ---- changes of servers and volumes ---- */
+
+static void restart_all(int64_t skew)
+{
+    site_disconnect(&site);
+    for (unsigned i = 0; i < rig.count; i++)
+        rig_stop(&rig, i);
+    for (unsigned i = 0; i < rig.count; i++) {
+        sim_server_skew(rig.servers[i], skew);
+        rig_start(&rig, i);
+    }
+    for (unsigned i = 0; i < rig.count; i++)
+        CU_ASSERT(rig_await_monitor(&rig, i, "HEALTHZ", "\"status\":\"ok\""));
+}
+
+/* The snapshots stand for the real volumes, and the second run for that of their clones. */
+static void a_candidate_on_a_clone_is_logged(void)
+{
+    for (unsigned cloned = 0; cloned < 2; cloned++) {
+        begin(3);
+        configure_origin("CREATE", QUEUE);
+        rig_run(&rig, 3 * RIG_SECOND);
+        volume_snapshot_take(rig.servers[0]);
+        restart_all(0);
+        request(API "STREAM.DELETE.S", "", "not found");
+        for (unsigned i = 0; i < 3; i++)
+            rig_kill(&rig, i);
+        if (cloned)
+            volume_snapshot_restore(rig.servers[0]);
+        rig_start(&rig, 0);
+        rig_start(&rig, 2);
+        request(API "STREAM.INFO.S", "", "not found");
+        rig_start(&rig, 1);
+        end("from a run of the cluster that this server has not seen", cloned);
+    }
+}
+
+static void a_start_names_the_cluster_of_its_store(void)
+{
+    begin(3);
+    configure_origin("CREATE", QUEUE);
+    rig_run(&rig, 5 * RIG_SECOND);
+    restart_all(0);
+    end("store has the cluster ID", 3);
+}
+
+static void a_clock_before_the_last_restart_is_logged(void)
+{
+    for (unsigned early = 0; early < 2; early++) {
+        begin(3);
+        restart_all(0);
+        restart_all(early ? -3600 * RIG_SECOND : 0);
+        end("Correct the clocks before you start", 3 * early);
+    }
+}
+
+static void a_new_domain_is_logged(void)
+{
+    for (unsigned n = 0; n < 4; n++) {
+        begin(1);
+        configure_origin("CREATE", INTEREST);
+        configure("CREATE", "M", "\"mirror\":{\"name\":\"S\",\"external\":{\"deliver\":\"copies\"}}");
+        request(API "CONSUMER.NAMES.S", "", "JS_MIRROR_");
+        publish_some(1);
+        request(API "STREAM.INFO.M", "", "\"messages\":1,");
+        rig.jetstream = n % 2 ? "domain: edge" : "";
+        restart_all(0);
+        end(n / 2 ? "keeps all messages for the old one" : "domain has changed", n % 2);
+    }
+}
+
+static void dropped_memory_streams_are_logged(void)
+{
+    for (unsigned in_memory = 0; in_memory < 2; in_memory++) {
+        begin(1);
+        configure_origin("CREATE", in_memory ? "\"storage\":\"memory\"" : QUEUE);
+        publish_some(1);
+        rig.limits = "disabled";
+        CU_ASSERT(rig_reload(&rig, 0));
+        end("bytes of its memory streams", in_memory);
+    }
+}
+
+static void the_removal_of_an_only_copy_is_logged(void)
+{
+    for (unsigned holds = 0; holds < 2; holds++) {
+        unsigned order[RIG_SERVERS_MAX] = {0};
+        begin(3);
+        request(API "STREAM.CREATE.S", "{\"name\":\"S\"}", "\"state\"");
+        CU_ASSERT(rig_replicas(&rig, 0, order) == 1 && rig_lead_meta(&rig, order[2]));
+        CU_ASSERT(rig_await_system(&rig, order[2], API "SERVER.REMOVE",
+                                   text_of("{\"peer\":\"s%u\"}", order[!holds] + 1), "\"success\":true"));
+        end("asked to give up copies", holds);
+    }
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_candidate_on_a_clone_is_logged),
+    UNIT_TEST(a_start_names_the_cluster_of_its_store),
+    UNIT_TEST(a_clock_before_the_last_restart_is_logged),
+    UNIT_TEST(a_new_domain_is_logged),
+    UNIT_TEST(dropped_memory_streams_are_logged),
+    UNIT_TEST(the_removal_of_an_only_copy_is_logged),
     UNIT_TEST(a_limit_that_removes_a_job_is_logged),
     UNIT_TEST(a_requested_removal_is_not_logged),
     UNIT_TEST(jobs_that_expire_in_an_outage_are_logged),

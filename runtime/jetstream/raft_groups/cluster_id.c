@@ -522,10 +522,36 @@ static raft_id sender_of(const struct internal_msg *m)
                                                                     : 0;
 }
 
+/* A term leaps when a quorum starts (raft/rollback.c). So a clone that has run elsewhere asks for votes with
+ * such a log. So does a real member if this server has missed a whole run, and that one must be elected. */
+static void warn_of_unseen_run(const struct js_cluster *c, const struct internal_msg *m)
+{
+    struct codec_raft_event vote;
+    if (c->meta.group == NULL || place_of(m->subject) != RAFT_TO_VOTE ||
+        !codec_raft_decode(CODEC_RAFT_VOTE_REQUEST, m->data, &vote))
+        return;
+    uint64_t own = js_group_state(c->meta.group).pterm;
+    if (own == 0 || vote.vote_request.last_term <= own + RAFT_TERM_LEAP)
+        return;
+    raft_id sender = sender_of(m);
+    const struct js_peer *p = js_peers_find(js_cluster_peers(c), sender);
+    slice name = p != NULL ? p->name : slice_make(&sender, sizeof sender);
+    log_limited(
+        c->options.log, LOG_WRN,
+        "JetStream server \"%.*s\" may become the meta leader with changes from a run of the cluster "
+        "that this server has not seen. That is expected if this server was away for that run, or was "
+        "restored. Otherwise that server is on a clone that has run elsewhere, whose changes and deletes "
+        "then apply here",
+        LOG_SLICE(name));
+}
+
 bool js_identity_admits(const struct js_cluster *c, const struct internal_msg *m)
 {
     const struct js_hello *h = hello_of(c, sender_of(m), m->came);
-    return !c->identity.kept_out && !is_foreign(c, h) && !is_rival(c, h);
+    bool admits = !c->identity.kept_out && !is_foreign(c, h) && !is_rival(c, h);
+    if (admits)
+        warn_of_unseen_run(c, m);
+    return admits;
 }
 
 static bool has_member_in(const struct js_cluster *c, slice cluster)
@@ -582,11 +608,13 @@ bool js_identity_open(struct js_cluster *c)
     const struct store_root root = root_of(c);
     char text[OWNER_CLUSTER_ID_MAX];
     enum store_rc rc = owner_read_cluster_id(&root, w->account->name, text);
-    if (rc == STORE_OK)
+    if (rc == STORE_OK) {
         d->id = raft_id_of(text);
-    else if (rc != STORE_NOT_FOUND)
+        log_inf(c->options.log, "JetStream store has the cluster ID %s", text);
+    } else if (rc != STORE_NOT_FOUND) {
         log_wrn(c->options.log, "JetStream could not read the cluster ID, and takes its leader's: %s",
                 store_rc_text(rc));
+    }
     js_volumes_open(c);
     d->sub =
         internal_sub_subscribe(&w->box, w->account, SLICE_LIT(JS_HELLO_SUBJECT), SLICE_EMPTY, JS_HELLO_TAG);
