@@ -339,7 +339,71 @@ static void snapshots_around_a_move_lose_nothing(void)
     CU_ASSERT_PTR_NULL(snapshot_sim(2004, NULL)); /* No snapshot has the only copy, and the info says so. */
 }
 
+/* The meta leader saves no snapshot, so a restored server gets its assignments from the log. */
+static void open_with_long_log(uint64_t seed)
+{
+    rig_open(rig, seed, 5, "meta_compact: 10000");
+    create("OLD", "\"num_replicas\":1");
+    rig_run(rig, 70 * RIG_SECOND);
+}
+
+static void restore_server(unsigned server)
+{
+    rig_kill(rig, server);
+    volume_snapshot_restore(rig->servers[server]);
+}
+
+/* Two replicas return to a time before their stream, and the third has its log of term 1. */
+static void a_first_leader_does_not_use_its_term_again(void)
+{
+    for (unsigned seed = 1; seed <= 4; seed++) {
+        unsigned order[RIG_SERVERS_MAX] = {0};
+        open_with_long_log(seed);
+        for (unsigned i = 0; i < rig->count; i++)
+            volume_snapshot_take(rig->servers[i]);
+        create("S", "\"subjects\":[\"s.>\"],\"num_replicas\":3");
+        publish("lost-message", 1);
+        CU_ASSERT(rig_replicas(rig, 0, order) == 3 && rig_await_copy(rig, order[2], 1));
+        rig_kill(rig, order[2]);
+        restore_server(order[0]);
+        restore_server(order[1]);
+        rig_start(rig, order[0]);
+        rig_start(rig, order[1]);
+        CU_ASSERT(rig_await(rig, order[0], "$JS.API.STREAM.INFO.S", "", "\"leader\"") &&
+                  rig_await(rig, order[0], "s.x", "new", "\"seq\":2}"));
+        rig_start(rig, order[2]);
+        CU_ASSERT(rig_await_copy(rig, order[2], 2) && rig_lead(rig, order[2]));
+        CU_ASSERT(rig_await(rig, order[2], "$JS.API.STREAM.MSG.GET.S", "{\"seq\":1}", "\"data\":\"bmV3\""));
+        rig_close(rig);
+    }
+}
+
+/* The server cannot know whether it has founded the group after its snapshot. */
+static void a_restored_founder_does_not_begin_in_the_first_term(void)
+{
+    unsigned order[RIG_SERVERS_MAX] = {0};
+    open_with_long_log(1);
+    create("S", "\"subjects\":[\"s.>\"]");
+    publish("common", 1);
+    CU_ASSERT(rig_replicas(rig, 0, order) == 1 && rig_lead_meta(rig, order[1]));
+    rig_run(rig, 3 * RIG_SECOND);
+    volume_snapshot_take(rig->servers[order[0]]);
+    rig_stall(rig, order[0], order[1], true);
+    (void)rig_request(rig, order[1], false, "$JS.API.STREAM.UPDATE.S",
+                      "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":3}", RIG_SECOND);
+    restore_server(order[0]);
+    rig_stall(rig, order[0], order[1], false);
+    rig_start(rig, order[0]);
+    CU_ASSERT(rig_await_system(rig, order[0], "$SYS.REQ.SERVER.PING.RAFTZ",
+                               text_of("{\"server_name\":\"s%u\",\"account\":\"A\"}", order[0] + 1),
+                               "LEADER"));
+    CU_ASSERT_PTR_NULL(strstr(rig->reply, "\"term\":1,"));
+    rig_close(rig);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_first_leader_does_not_use_its_term_again),
+    UNIT_TEST(a_restored_founder_does_not_begin_in_the_first_term),
     UNIT_TEST(an_only_copy_returns_to_its_group),
     UNIT_TEST(a_consumer_without_files_waits_for_the_table),
     UNIT_TEST(a_scale_down_keeps_the_last_ack),

@@ -612,6 +612,8 @@ void js_stored_free(struct js_clustered *);
 void js_stored_wake(struct js_clustered *);
 /* Returns whether the table has been current since the start. */
 bool js_stored_is_current(const struct js_clustered *);
+/* Returns whether the assignments that waited for that moment have got their goals too. */
+bool js_stored_is_reviewed(const struct js_clustered *);
 /* Returns whether this server has that mark of the stream. */
 bool js_stored_has_mark(const struct js_clustered *, const struct stream_assignment *, enum stream_mark);
 /* These set or remove a mark, and make the marks durable. They log a failure. */

@@ -75,6 +75,16 @@ static struct raft_assignment describe_assignment(const struct js_clustered *c, 
     return a;
 }
 
+/* Returns whether an earlier process may have led the group, although the meta log on this disk lacked its
+ * assignment. The disk may be a restored snapshot. A sole founder needs no votes, so it loses no time by
+ * assuming that. Any other group is as old as its stream or consumer. */
+static bool may_have_led(const struct js_clustered *c, const struct js_goal *goal, bool sole)
+{
+    const struct js_node *n = c->node;
+    int64_t started = js_node_wall(n) - (n->api_loop->now - n->began);
+    return !js_stored_is_reviewed(c) && (sole || goal->created < started);
+}
+
 /* `predates_start`: a server that has lost its disk gets old assignments from the meta group's log again. Its
  * empty log is then a loss, and its vote must not elect a replica that lacks committed entries.
  * `restores`: the assignment creates the stream from a backup. Only then is a learner's group new; any
@@ -101,6 +111,9 @@ static struct replica_config *describe_replica(const struct js_clustered *c, str
      * messages. So the others are learners after a restart too; one whose log has entries is promoted at
      * once. */
     bool learner = !sole && !lingers && group_learner(g, self, !fresh && !restores);
+    /* Only a preferred member begins in term 1. A restored disk may have lost an earlier log of this group,
+     * whose terms must not be used again (raft/rollback.c). */
+    bool is_first = is_new && fresh && (restores || g->store == STORE_MEMORY || !may_have_led(c, goal, sole));
     goal->replica = replica;
     *replica = (struct replica_config){.meta_index = c->staging ? 0 : c->applied,
                                        .assignment = describe_assignment(c, g)};
@@ -111,9 +124,7 @@ static struct replica_config *describe_replica(const struct js_clustered *c, str
         .peer_count = peers->count + lingers,
         .memory = g->store == STORE_MEMORY,
         .fresh = is_new && (restores || !learner),
-        /* Only a preferred member begins in term 1. If the assignment is recovered, a restored disk may have
-         * lost an earlier log of this group, whose terms must not be used again (raft/rollback.c). */
-        .preferred = is_new && fresh && slice_eq(g->has_desired ? g->desired.preferred : g->preferred, self),
+        .preferred = is_first && slice_eq(g->has_desired ? g->desired.preferred : g->preferred, self),
         .learner = learner};
     return replica;
 }

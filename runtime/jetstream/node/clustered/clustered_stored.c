@@ -388,6 +388,11 @@ bool js_stored_is_current(const struct js_clustered *c)
     return c->stored->current;
 }
 
+bool js_stored_is_reviewed(const struct js_clustered *c)
+{
+    return c->stored->reviewed;
+}
+
 bool js_stored_defers_founding(const struct js_clustered *c, const struct stream_assignment *s)
 {
     return !c->stored->current && s->group.store != STORE_MEMORY &&
