@@ -24,6 +24,9 @@
 #define UNSENT_POLL_NS \
     10000000 /* how often a closing connection looks whether the kernel has sent its last */
 
+/* The Go server gives a backlog of small messages a new write deadline after this many bytes. */
+#define DEADLINE_STEP ((size_t)512 << 10)
+
 static void on_readable(void *ctx);
 static void flush(struct net_conn *c, bool listed);
 static void end_lingering(struct net_conn *c);
@@ -591,6 +594,17 @@ static void fail_writing(struct net_conn *c, int err)
     net_arm(c->loop, &c->write_timer, c->loop->now, read_again, c);
 }
 
+/* Counts n written bytes of the waiting batch. Each DEADLINE_STEP of them renews the write deadline, so the
+ * rate that a reader needs does not grow with its backlog. A late connection must finish its batch. */
+static void note_progress(struct net_conn *c, size_t n)
+{
+    bool renews = n > c->batch_bytes % DEADLINE_STEP;
+    c->batch_bytes -= n;
+    c->wrote += n;
+    if (renews && !c->late && !c->closing && c->write_deadline > 0)
+        net_arm(c->loop, &c->write_timer, c->loop->now + c->write_deadline, on_late, c);
+}
+
 /* Write wq until it is empty, the pipe is full, or others must have their turn. false when the pipe is
  * broken. Another loop may have begun: it wrote `ahead` bytes of this batch, or failed (`n` is then < 0). */
 static bool drain(struct net_conn *c, size_t ahead, ssize_t n)
@@ -619,8 +633,7 @@ static bool drain(struct net_conn *c, size_t ahead, ssize_t n)
         end_waiting(c);
         c->wrote = total;
     } else {
-        c->batch_bytes -= total;
-        c->wrote += total;
+        note_progress(c, total);
     }
     return true;
 }
