@@ -100,9 +100,72 @@ static void streams_of_a_missing_account_are_reported(void)
     }
 }
 
+static void change(const char *subject, const char *body)
+{
+    CU_ASSERT_FATAL(rig_await(&rig, 0, subject, body, body[0] == '\0' ? "\"success\":true" : "\"created\""));
+}
+
+static void update_often(int count)
+{
+    char body[4096];
+    for (int i = 0; i < count; i++) {
+        snprintf(body, sizeof body, "{\"name\":\"U\",\"num_replicas\":3,\"description\":\"%03000d\"}", i);
+        change("$JS.API.STREAM.UPDATE.U", body);
+    }
+}
+
+/* The third server has S, and begins a slow catch-up of the meta log. The entries after its snapshot remove
+ * S.c and the stream T. */
+static void open_with_staged_removals(void)
+{
+    rig_open(&rig, 1, 3, "meta_compact: 150");
+    CU_ASSERT_FATAL(rig_lead_meta(&rig, 0));
+    rig.tag = "third";
+    CU_ASSERT_FATAL(rig_reload(&rig, 2));
+    change("$JS.API.STREAM.CREATE.S",
+           "{\"name\":\"S\",\"max_bytes\":1000,\"placement\":{\"tags\":[\"third\"]}}");
+    change("$JS.API.CONSUMER.CREATE.S.c", "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"c\"}}");
+    change("$JS.API.STREAM.CREATE.T", "{\"name\":\"T\",\"num_replicas\":3}");
+    change("$JS.API.STREAM.CREATE.U", "{\"name\":\"U\",\"num_replicas\":3}");
+    rig_isolate(&rig, 2, true);
+    update_often(160);
+    rig_run(&rig, 150 * RIG_SECOND);
+    rig_request(&rig, 0, false, "$JS.API.CONSUMER.DELETE.S.c", "", RIG_SECOND);
+    change("$JS.API.STREAM.DELETE.T", "");
+    update_often(100);
+    rig_narrow(&rig, 2, 200000);
+    rig_isolate(&rig, 2, false);
+}
+
+static void requests_are_served_while_a_catch_up_removes_assets(void)
+{
+    static const struct {
+        const char *subject, *body, *at_the_end;
+    } requests[] = {
+        {"$SYS.REQ.SERVER.PING.JSZ", "{\"server_name\":\"s3\",\"consumer\":true}",
+         "\"reserved_storage\":1000"},
+        {"$SYS.REQ.SERVER.PING.HEALTHZ",
+         "{\"server_name\":\"s3\",\"account\":\"A\",\"stream\":\"S\",\"consumer\":\"c\"}", "not found"},
+        {"$JS.API.STREAM.INFO.S", "", "\"consumer_count\":0"},
+        {"$JS.API.STREAM.SNAPSHOT.S", "{\"deliver_subject\":\"backup\"}", "snapshot_response"},
+    };
+    for (size_t i = 0; i < sizeof requests / sizeof requests[0]; i++) {
+        open_with_staged_removals();
+        for (int n = 0; n < 200; n++) {
+            rig_request(&rig, 2, requests[i].subject[1] == 'S', requests[i].subject, requests[i].body,
+                        100 * RIG_MS);
+            rig_run(&rig, 100 * RIG_MS);
+        }
+        CU_ASSERT_PTR_NOT_NULL(strstr(rig.reply, requests[i].at_the_end));
+        CU_ASSERT(rig_await_monitor(&rig, 2, "HEALTHZ", WELL));
+        rig_close(&rig);
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_busy_cluster_stays_healthy),
     UNIT_TEST(a_removed_server_fails_until_it_is_admitted_again),
     UNIT_TEST(streams_of_a_missing_account_are_reported),
+    UNIT_TEST(requests_are_served_while_a_catch_up_removes_assets),
 };
 UNIT_MAIN("the health check", tests)

@@ -116,9 +116,10 @@ static size_t distance(const struct client_info *client, slice cluster)
 
 static bool is_one(const struct asset_stream *s, slice stream)
 {
+    if (s->now == NULL || s->stopped != NULL)
+        return false;
     const struct stream_config *c = &s->now->config;
-    return s->stopped == NULL &&
-           (slice_eq(s->name, stream) || (c->has_mirror && slice_eq(c->mirror.name, stream)));
+    return slice_eq(s->name, stream) || (c->has_mirror && slice_eq(c->mirror.name, stream));
 }
 
 void meta_view_put_alternates(const struct names *streams, slice domain, slice stream, slice asker,

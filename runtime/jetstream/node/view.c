@@ -25,7 +25,8 @@ static uint64_t reserved_here(const struct js_node *n, const struct meta_account
     const struct names *streams = meta_engine_streams(c->table, account);
     for (size_t i = 0; streams != NULL && i < streams->count; i++) {
         const struct asset_stream *s = streams->items[i].value;
-        if (s->now->config.storage == kind && asset_group_has(&s->now->group, slice_str(c->self)))
+        if (s->now != NULL && s->now->config.storage == kind &&
+            asset_group_has(&s->now->group, slice_str(c->self)))
             here += (uint64_t)stream_reserved_bytes(&s->now->config);
     }
     return here;
@@ -66,10 +67,10 @@ size_t js_view_queued_requests(struct js_node *n)
 static bool is_absent(const struct js_clustered *c, slice account, slice stream, slice consumer)
 {
     const struct asset_stream *s = meta_engine_stream(c->table, account, stream);
-    const struct asset_consumer *a =
-        s == NULL || consumer.len == 0 ? NULL : names_get(&s->consumers, consumer);
+    const struct consumer_assignment *a =
+        s == NULL || consumer.len == 0 ? NULL : meta_engine_consumer(s, consumer);
     return s == NULL || (consumer.len > 0 && a == NULL) ||
-           !asset_group_has(a != NULL ? &a->now->group : &s->now->group, slice_str(c->self));
+           !asset_group_has(a != NULL ? &a->group : &s->now->group, slice_str(c->self));
 }
 
 enum js_view_missing js_view_missing(const struct js_node *n, slice account, slice stream, slice consumer)

@@ -43,6 +43,8 @@ static void run(void *ctx)
 static bool ask(struct clustered_query *b, const struct asset_stream *s, const struct asset_consumer *k)
 {
     struct js_clustered *c = b->clustered;
+    if (k->now == NULL) /* A catch-up has staged its removal. */
+        return true;
     const struct asset_group *g = &k->now->group;
     if (g->peers.count == 1 && asset_group_has(g, slice_str(c->self)))
         return true;
