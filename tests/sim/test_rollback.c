@@ -353,10 +353,11 @@ static void restore_server(unsigned server)
     volume_snapshot_restore(rig->servers[server]);
 }
 
-/* Two replicas return to a time before their stream, and the third has its log of term 1. */
+/* Two replicas return to a time before their stream, and the third has its log of term 1. With the last two
+ * seeds, the clocks return to that time too. */
 static void a_first_leader_does_not_use_its_term_again(void)
 {
-    for (unsigned seed = 1; seed <= 4; seed++) {
+    for (unsigned seed = 1; seed <= 6; seed++) {
         unsigned order[RIG_SERVERS_MAX] = {0};
         open_with_long_log(seed);
         for (unsigned i = 0; i < rig->count; i++)
@@ -367,6 +368,8 @@ static void a_first_leader_does_not_use_its_term_again(void)
         rig_kill(rig, order[2]);
         restore_server(order[0]);
         restore_server(order[1]);
+        for (unsigned i = 0; seed > 4 && i < rig->count; i++)
+            sim_server_skew(rig->servers[i], -40 * RIG_SECOND);
         rig_start(rig, order[0]);
         rig_start(rig, order[1]);
         CU_ASSERT(rig_await(rig, order[0], "$JS.API.STREAM.INFO.S", "", "\"leader\"") &&

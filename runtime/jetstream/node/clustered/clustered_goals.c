@@ -77,12 +77,14 @@ static struct raft_assignment describe_assignment(const struct js_clustered *c, 
 
 /* Returns whether an earlier process may have led the group, although the meta log on this disk lacked its
  * assignment. The disk may be a restored snapshot. A sole founder needs no votes, so it loses no time by
- * assuming that. Any other group is as old as its stream or consumer. */
+ * assuming that. Any other group is as old as its stream or consumer, whose creation lies in the future if
+ * the clocks were restored too. */
 static bool may_have_led(const struct js_clustered *c, const struct js_goal *goal, bool sole)
 {
     const struct js_node *n = c->node;
-    int64_t started = js_node_wall(n) - (n->api_loop->now - n->began);
-    return !js_stored_is_reviewed(c) && (sole || goal->created < started);
+    const int64_t skew = 1000000000; /* by which the meta leader's clock may be ahead */
+    int64_t now = js_node_wall(n), started = now - (n->api_loop->now - n->began);
+    return !js_stored_is_reviewed(c) && (sole || goal->created < started || goal->created > now + skew);
 }
 
 /* `predates_start`: a server that has lost its disk gets old assignments from the meta group's log again. Its
