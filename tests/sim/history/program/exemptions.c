@@ -82,6 +82,9 @@ static const struct exemption exemptions[] = {
     /* As in the Go server, a copy that ends sends one request to delete its consumer, which can be lost. */
     {"delete-of-a-consumer-is-lost", ALLOWED, "^. state: /(message|state)", "",
      {"^(delete [MGH]|update M .*'mirror':null).*during", "'(interest|workqueue)'"}},
+    /* An interest origin drops the backlog of a deleted copy, which races with a new copy of that name. */
+    {"new-copy-races-with-the-drop", ALLOWED, "^[SM] state: /message", "^event M recreate",
+     {"^(stream|update) S .*'interest'", "^(stream|update) M .*'discard':'new'"}},
     /* Dead letters that are due together, or wait together for their stream, have no order. */
     {"order-of-dead-letters", ALLOWED, "^D state: /message/", "^(tick|stream D)|(during|^event).*\\[same last sequence]", {NULL}},
     /* As in the Go server, a replicated stream counts the writes in flight against its limits, but not their
@@ -89,7 +92,7 @@ static const struct exemption exemptions[] = {
     {"limit-counts-writes-in-flight", ALLOWED, "^." DIFFERS, "^publish . (pipelined|fast)", {CLUSTER,
      "^(stream|update) <S> .*'discard':'new'"}},
     /* Overdue messages go out by their timeouts, but under a new leader by their sequences. */
-    {"order-of-redeliveries", ALLOWED, "^..C. reply: /[0-9]+/(subject|data|Nats-Msg-Size|delivery/seq)",
+    {"order-of-redeliveries", ALLOWED, "^..C. reply: /[0-9]+/(subject|data|Key|Nats-Msg-Size|delivery/seq)",
      "\\[subject redelivers].*\\[reference redelivers]", {"^tick"}},
     /* A copy asks for a missing origin ever more rarely, and at once after a restart. */
     {"copy-waits-for-its-origin", ALLOWED, "^. state: ", "", {"lacks its origin", "is detached"}},
