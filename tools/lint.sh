@@ -43,7 +43,7 @@ check flake8 flake8 --max-line-length 120 "${python_files[@]}"
 check mypy mypy --cache-dir build/lint/mypy "${python_files[@]}"
 check 'mypy, strict' mypy --cache-dir build/lint/mypy --strict "${typed_files[@]}"
 check layers tools/layers.py
-check clang-format clang-format-14 --dry-run -Werror "${layout_files[@]}"
+check clang-format xargs -d '\n' -n 100 -P "$(nproc)" clang-format-14 --dry-run -Werror < <(printf '%s\n' "${layout_files[@]}")
 check clang-tidy tools/tidy.py build/release "${c_files[@]}"
 find "$cache/tidy" -type f -mtime +30 -delete
 
