@@ -30,9 +30,12 @@ set(MIDGE_TSAN_TESTS
     "test_(net_direct|net_loops|stalled_disk|store_again|store_compress|store_consumer_jobs|store_storage)"
     "client_libnats(_js)?" "client_tier_directory" "certs" "scenarios_sanitized")
 
-# The budget of a run is so many server processes for each processor. A server mostly waits for timers, whereas a
-# test that computes takes a whole processor's share. tools/run_tests.py passes the same number to CTest.
-set(MIDGE_PROCESSES_PER_CPU 16)
+# The budget of a run is 16 server processes for each processor (tools/run_tests.py). A server mostly waits for timers.
+# A test that computes takes most of a processor's share, so that a waiting test fits beside two of them.
+set(MIDGE_COMPUTING_SHARE 13)
+
+# Long tests start early. A new build directory has no times from an earlier run, and would end with one of them alone.
+set(MIDGE_LONG_TESTS "commands" "test_(growth|history_programs|mqtt_sim|raft_sim_bugs|store_tool|volumes)")
 
 # Tests that mostly wait for up to three servers, and their share of the budget.
 set(MIDGE_WAITING_TESTS
@@ -79,7 +82,11 @@ function(midge_add_test name program)
     if(waits)
         set_tests_properties(${name} PROPERTIES PROCESSORS ${MIDGE_WAITING_SHARE})
     else()
-        set_tests_properties(${name} PROPERTIES PROCESSORS ${MIDGE_PROCESSES_PER_CPU})
+        set_tests_properties(${name} PROPERTIES PROCESSORS ${MIDGE_COMPUTING_SHARE})
+    endif()
+    midge_is_listed(${name} MIDGE_LONG_TESTS is_long)
+    if(is_long)
+        set_tests_properties(${name} PROPERTIES COST 500)
     endif()
     set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77)
     midge_is_listed(${name} MIDGE_TESTS_ALSO_WITH_GO also_with_go)

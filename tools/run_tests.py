@@ -18,7 +18,7 @@ import sys
 import time
 import xml.etree.ElementTree as ElementTree
 
-PROCESSES_PER_CPU = 16  # the same number as in cmake/test_plan.cmake
+PROCESSES_PER_CPU = 16  # cmake/test_plan.cmake gives each test its share of these
 DEFAULT_TIMEOUT_S = 300
 OUTPUT_MAX = 1 << 26
 REPEATS = 5

@@ -205,7 +205,6 @@ endforeach()
 midge_warnings_for(test_growth.c)
 if(NOT MIDGE_SANITIZE)
     midge_test(test_growth test_growth.c)
-    set_tests_properties(test_growth PROPERTIES COST 500) # the longest test starts early
     midge_add_test(growth_reads test_growth reads)
 endif()
 
