@@ -176,6 +176,16 @@ static bool ask_service(struct client *c, struct auth_attempt *t, const struct c
     return client_callout_begin(&g, config, answered, t);
 }
 
+/* Returns whether the text is a correctly signed user JWT, whoever has issued it. */
+static bool is_user_jwt(slice text)
+{
+    char why[JWT_ERROR_MAX];
+    struct jwt *user = jwt_read_kind(text, JWT_USER, why);
+    bool is_valid = user != NULL;
+    jwt_unref(user);
+    return is_valid;
+}
+
 /* Whoever the service is asked about waits on. */
 static bool call_out(struct client *c, struct auth_attempt *t)
 {
@@ -194,8 +204,8 @@ static bool call_out(struct client *c, struct auth_attempt *t)
     const struct trust *trust = accounts_trust(accounts_now(&c->host->accounts));
     if (t->auth.sentinel)
         said.jwt = trust_sentinel_text(trust);
-    else if (trust == NULL && c->speech != NULL && said.pass.len > 0)
-        said.jwt = SLICE_EMPTY; /* MQTT's password is a JWT only in operator mode. */
+    else if (trust == NULL && c->speech != NULL && said.pass.len > 0 && !is_user_jwt(said.pass))
+        said.jwt = SLICE_EMPTY; /* MQTT's login has put its password there too. */
     t->asked = true;
     t->client = c;
     t->loop = c->conn.loop;

@@ -258,19 +258,22 @@ async function anAccountHasItsOwnService() {
     await peer.close();
 }
 
-async function aPasswordIsNoJwtWithoutAnOperator() {
+async function onlyAUserJwtIsPassedAsOneWithoutAnOperator() {
     const issuer = createAccount();
     const peer = await Peer.start(`${configuration(issuer)}\nserver_name: thing\njetstream: enabled\nmqtt { listen: "127.0.0.1:-1" }`);
     const service = await peer.connect({ user: 'auth', pass: 'auth' });
     const asked = await serve(service, issuer, null, () => 'no');
     const [host, port] = (await peer.addressOf('MQTT clients')).split(':');
-    const thing = createConnection(port, host);
-    thing.on('error', () => {});
-    const password = 'secret'.repeat(30);
-    thing.write(mqttConnect('x', password));
-    const { jwt, pass } = (await requestNumber(asked, 0)).connect_opts;
-    assert.deepEqual([jwt, pass], [undefined, password]);
-    thing.destroy();
+    const token = sign(createAccount(), { sub: createUser().getPublicKey(), nats: FREE });
+    const forged = token.slice(0, -20) + 'A'.repeat(20);
+    for (const [number, password] of ['secret'.repeat(30), token, forged].entries()) {
+        const thing = createConnection(port, host);
+        thing.on('error', () => {});
+        thing.write(mqttConnect('x', password));
+        const { jwt, pass } = (await requestNumber(asked, number)).connect_opts;
+        assert.deepEqual([jwt, pass], [password === token ? token : undefined, password]);
+        thing.destroy();
+    }
     await service.close();
     await peer.close();
 }
@@ -309,5 +312,5 @@ await runAll({
     theChainOfACertificateIsShown,
     requestsMayBeSealed,
     anAccountHasItsOwnService,
-    aPasswordIsNoJwtWithoutAnOperator,
+    onlyAUserJwtIsPassedAsOneWithoutAnOperator,
 });
