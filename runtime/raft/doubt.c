@@ -24,6 +24,7 @@
  *
  * The flags are kept on the disk until they are resolved. */
 #include "raft/raft_private.h"
+#include "raft/rollback.h"
 
 /* RAFT_NOTE_WAITING comes with this query, later than a leader would have cleared the vote, and then once in
  * so many. */
@@ -159,9 +160,7 @@ void raft_doubt_live_append(struct raft *r, const struct raft_append *ae)
 
 bool raft_entry_is_new(const struct raft *r, uint64_t term, uint64_t index)
 {
-    if ((r->role == RAFT_LEADER && term == r->term) || (r->new_after > 0 && index > r->new_after))
-        return true;
-    return term == r->first_live.term && index >= r->first_live.index;
+    return (r->new_after > 0 && index > r->new_after) || raft_entry_follows_start(r, term, index);
 }
 
 /* Entries are applied in order, so all that follow a new one are new too. Recording that keeps them new when

@@ -8,7 +8,15 @@
  *      That includes a stream or consumer that begins again because all its members have lost their logs.
  *      Only the chosen first leader of a new group knows that it does not.
  *   2. A member whose committed entries contradict its leader's log reports RAFT_NOTE_DIVERGED. */
+#include "raft/rollback.h"
+
 #include "raft/raft_private.h"
+
+bool raft_entry_follows_start(const struct raft *r, uint64_t term, uint64_t index)
+{
+    return (r->role == RAFT_LEADER && term == r->term) ||
+           (term == r->first_live.term && index >= r->first_live.index);
+}
 
 uint64_t raft_next_term(const struct raft *r)
 {

@@ -353,15 +353,16 @@ static void restore_server(unsigned server)
     volume_snapshot_restore(rig->servers[server]);
 }
 
-/* Two replicas return to a time before their stream, and the third has its log of term 1. With the last two
- * seeds, the clocks return to that time too. */
+/* Two replicas return to a time before their stream, and the third has its log of term 1. With seeds 5 and 6,
+ * the clocks return to that time too, and with the later ones to the moment of the stream's creation. */
 static void a_first_leader_does_not_use_its_term_again(void)
 {
-    for (unsigned seed = 1; seed <= 6; seed++) {
+    for (unsigned seed = 1; seed <= 8; seed++) {
         unsigned order[RIG_SERVERS_MAX] = {0};
         open_with_long_log(seed);
         for (unsigned i = 0; i < rig->count; i++)
             volume_snapshot_take(rig->servers[i]);
+        int64_t created = sched_now(sim_server_sched(rig->servers[0]));
         create("S", "\"subjects\":[\"s.>\"],\"num_replicas\":3");
         publish("lost-message", 1);
         CU_ASSERT(rig_replicas(rig, 0, order) == 3 && rig_await_copy(rig, order[2], 1));
@@ -369,7 +370,9 @@ static void a_first_leader_does_not_use_its_term_again(void)
         restore_server(order[0]);
         restore_server(order[1]);
         for (unsigned i = 0; seed > 4 && i < rig->count; i++)
-            sim_server_skew(rig->servers[i], -40 * RIG_SECOND);
+            sim_server_skew(rig->servers[i],
+                            seed > 6 ? created - sched_now(sim_server_sched(rig->servers[0])) - RIG_SECOND / 2
+                                     : -40 * RIG_SECOND);
         rig_start(rig, order[0]);
         rig_start(rig, order[1]);
         CU_ASSERT(rig_await(rig, order[0], "$JS.API.STREAM.INFO.S", "", "\"leader\"") &&

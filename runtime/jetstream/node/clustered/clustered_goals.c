@@ -1,6 +1,7 @@
 #include "base/arena.h"
 #include "jetstream/assignments/group_builder.h"
 #include "jetstream/node/waiter.h"
+#include "raft/rollback.h"
 
 static const struct asset_group *group_of(const struct meta_change *m)
 {
@@ -75,16 +76,23 @@ static struct raft_assignment describe_assignment(const struct js_clustered *c, 
     return a;
 }
 
-/* Returns whether an earlier process may have led the group, although the meta log on this disk lacked its
- * assignment. The disk may be a restored snapshot. A sole founder needs no votes, so it loses no time by
- * assuming that. Any other group is as old as its stream or consumer, whose creation lies in the future if
- * the clocks were restored too. */
-static bool may_have_led(const struct js_clustered *c, const struct js_goal *goal, bool sole)
+/* Returns whether the meta entry that is being applied was made after this server started. Changes that were
+ * staged are reported later, and may be older than the last entry. */
+static bool applies_live_entry(const struct js_clustered *c)
 {
-    const struct js_node *n = c->node;
-    const int64_t skew = 1000000000; /* by which the meta leader's clock may be ahead */
-    int64_t now = js_node_wall(n), started = now - (n->api_loop->now - n->began);
-    return !js_stored_is_reviewed(c) && (sole || goal->created < started || goal->created > now + skew);
+    struct raft_group *g = js_cluster_meta(c->node->cluster);
+    if (g == NULL || !c->settled || c->staging || js_group_state(g).processed >= c->applied)
+        return false;
+    const struct raft *raft = raft_node_raft(raft_group_node(g));
+    return raft_entry_follows_start(raft, raft_term_at(raft, c->applied), c->applied);
+}
+
+/* Returns whether an earlier process may have led the group, although the meta log on this disk lacked its
+ * assignment. The disk may be a restored snapshot. */
+static bool may_have_led(const struct js_clustered *c, const struct meta_change *m)
+{
+    bool creates = m->consumer != NULL ? m->old_consumer == NULL : m->old_stream == NULL;
+    return !js_stored_is_reviewed(c) && !(creates && applies_live_entry(c));
 }
 
 /* `predates_start`: a server that has lost its disk gets old assignments from the meta group's log again. Its
@@ -92,9 +100,10 @@ static bool may_have_led(const struct js_clustered *c, const struct js_goal *goa
  * `restores`: the assignment creates the stream from a backup. Only then is a learner's group new; any
  * other learner may have been a member, and voted, before. Returns NULL on allocation failure. */
 static struct replica_config *describe_replica(const struct js_clustered *c, struct js_goal *goal,
-                                               const struct asset_group *g, bool fresh, bool predates_start,
+                                               const struct meta_change *m, bool fresh, bool predates_start,
                                                bool restores)
 {
+    const struct asset_group *g = group_of(m);
     slice self = slice_make(c->self, strlen(c->self));
     struct codec_json_strings me = {.count = 1, .items = &self};
     bool sole = group_founder(g, self);
@@ -115,7 +124,7 @@ static struct replica_config *describe_replica(const struct js_clustered *c, str
     bool learner = !sole && !lingers && group_learner(g, self, !fresh && !restores);
     /* Only a preferred member begins in term 1. A restored disk may have lost an earlier log of this group,
      * whose terms must not be used again (raft/rollback.c). */
-    bool is_first = is_new && fresh && (restores || g->store == STORE_MEMORY || !may_have_led(c, goal, sole));
+    bool is_first = is_new && fresh && (restores || g->store == STORE_MEMORY || !may_have_led(c, m));
     goal->replica = replica;
     *replica = (struct replica_config){.meta_index = c->staging ? 0 : c->applied,
                                        .assignment = describe_assignment(c, g)};
@@ -160,7 +169,7 @@ static bool describe_stream(const struct js_clustered *c, struct js_goal *g, con
     bool restores = m->old_stream == NULL && s->restore_state.len > 0 && !s->group.has_desired;
     g->revocable = !g->shared && fresh && m->member && m->old_stream == NULL && !s->predates_start;
     if (group_has_log(&s->group)) {
-        struct replica_config *r = describe_replica(c, g, &s->group, fresh, s->predates_start, restores);
+        struct replica_config *r = describe_replica(c, g, m, fresh, s->predates_start, restores);
         if (r == NULL)
             return false;
         r->sync = arena_copy(g->own.arena, s->sync);
@@ -189,7 +198,7 @@ static bool describe_consumer(const struct js_clustered *c, struct js_goal *g, c
     if ((m->stream->config.storage == STORE_FILE && !k->config.mem_storage) || !k->predates_start)
         g->state = arena_copy(g->own.arena, k->state);
     if (group_has_log(&k->group)) {
-        struct replica_config *r = describe_replica(c, g, &k->group, fresh, k->predates_start, false);
+        struct replica_config *r = describe_replica(c, g, m, fresh, k->predates_start, false);
         if (r == NULL)
             return false;
         r->state = g->state;
