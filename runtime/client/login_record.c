@@ -20,6 +20,7 @@ struct stored_jwt {
 struct record {
     struct stored_jwt jwt, presented; /* as `user` and `presented` of struct login */
     bool has_jwt, has_presented;
+    bool anonymous;    /* the server required no login */
     slice callout;     /* the issuer of the configured auth callout */
     slice nkey;        /* of a configured user */
     uint64_t password; /* a keyed digest of the configured name, and password or token */
@@ -41,6 +42,7 @@ static const struct codec_json_field record_fields[] = {
     CODEC_JSON_FIELD_OBJECT(struct record, jwt, has_jwt, "jwt", CODEC_JSON_OMIT_EMPTY, &jwt_table),
     CODEC_JSON_FIELD_OBJECT(struct record, presented, has_presented, "presented", CODEC_JSON_OMIT_EMPTY,
                             &jwt_table),
+    ROW(record, anonymous, BOOL),
     ROW(record, callout, STRING),
     ROW(record, nkey, STRING),
     ROW(record, password, UINT),
@@ -113,6 +115,14 @@ static bool digest_password(struct client_host *h, struct credentials c, bool bc
     return digest(parts, 1, &r->key) && digest(parts, 3, &r->password);
 }
 
+/* Returns whether MQTT clients need credentials, or get a `no_auth_user` of the configuration. */
+static bool requires_login(struct client_host *h, const struct accounts *t)
+{
+    const struct user *u = accounts_no_auth(t);
+    return client_settings(h)->mqtt.auth.on ||
+           (accounts_auth_required(t) && (u == NULL || !accounts_is_hidden_user(t, u->name)));
+}
+
 /* ---- writing ---- */
 
 static bool describe_jwt(const struct jwt *user, const struct jwt *account, bool called_out,
@@ -144,7 +154,8 @@ static bool describe_configured(const struct client *c, struct record *r, bool *
     const struct accounts *t = accounts_now(&c->host->accounts);
     const struct codec_connect said = client_options_so_far(c);
     /* The hidden user of clients without credentials has another name in each process. */
-    if (accounts_is_hidden_user(t, said.user))
+    r->anonymous = accounts_is_hidden_user(t, said.user) || !client_auth_required(c, t);
+    if (r->anonymous)
         return true;
     if (said.nkey.len > 0 && accounts_has_nkeys(t)) {
         r->nkey = said.nkey;
@@ -165,8 +176,6 @@ bool login_record_write(const struct client *c, bool is_leaf, struct codec_out *
     *configured = false;
     if (!(login != NULL ? describe_login(login, &r) : describe_configured(c, &r, configured)))
         return false;
-    if (login == NULL && r.nkey.len == 0 && r.key == 0 && !*configured)
-        return true;
     if (!digest_site(c->host, is_leaf, &r.site))
         return false;
     codec_json_write(&w, &record_table, &r);
@@ -234,16 +243,23 @@ static const char *check_callout_user(struct login_record_check *c, const struct
 }
 
 /* Only a server that has the digest's key can notice a change. */
-static const char *check_password(struct client_host *h, const struct user *u, const struct record *r)
+static const char *check_password(struct login_record_check *c, const struct user *u, const struct record *r)
 {
     for (int bcrypt = 0; r->key != 0 && bcrypt < 2; bcrypt++) {
         struct record now;
-        if (!digest_password(h, credentials_of(h, u), bcrypt, &now))
+        if (!digest_password(c->host, credentials_of(c->host, u), bcrypt, &now))
             return no_memory;
-        if (now.key == r->key && now.password != r->password)
-            return "its user has another password";
+        if (now.key == r->key)
+            return now.password == r->password ? NULL : "its user has another password";
     }
+    c->incomplete |= r->key != 0 || credentials_of(c->host, u).secret.len > 0;
     return NULL;
+}
+
+static bool may_publish(const struct user *u, slice subject)
+{
+    return (u->connection_types & (ACCOUNT_CONN_MQTT | ACCOUNT_CONN_MQTT_WS)) != 0 &&
+           permissions_publish(u->permissions, NULL, subject);
 }
 
 static const char *check_configured_user(struct login_record_check *c, const struct accounts *t,
@@ -252,10 +268,21 @@ static const char *check_configured_user(struct login_record_check *c, const str
     const struct user *u = accounts_user(t, r->nkey.len > 0 ? r->nkey : c->user, r->nkey.len > 0);
     if (u == NULL || u->account != c->account)
         return refuse_unknown(c, r, "the account does not have its user");
-    if ((u->connection_types & (ACCOUNT_CONN_MQTT | ACCOUNT_CONN_MQTT_WS)) == 0 ||
-        !permissions_publish(u->permissions, NULL, c->subject))
-        return forbidden;
-    return check_password(c->host, u, r);
+    return may_publish(u, c->subject) ? check_password(c, u, r) : forbidden;
+}
+
+static const char *check_anonymous(struct login_record_check *c, const struct accounts *t,
+                                   const struct record *r)
+{
+    if (!requires_login(c->host, t))
+        return NULL;
+    const struct auth_own *own = &client_settings(c->host)->mqtt.auth;
+    const struct user *u = own->on ? accounts_user(t, own->no_auth_user, false) : accounts_no_auth(t);
+    if (u == NULL && own->on)
+        u = accounts_user(t, own->no_auth_user, true);
+    if (u == NULL || u->account != c->account)
+        return refuse_unknown(c, r, "a login is now required");
+    return may_publish(u, c->subject) ? NULL : refuse_unknown(c, r, forbidden);
 }
 
 const char *login_record_refusal(struct login_record_check *c)
@@ -278,6 +305,8 @@ const char *login_record_refusal(struct login_record_check *c)
         return check_callout_user(c, t, &r);
     if (c->configured || r.nkey.len > 0)
         return check_configured_user(c, t, &r);
-    c->incomplete = accounts_trust(t) != NULL;
-    return check_password(c->host, NULL, &r);
+    if (r.anonymous)
+        return check_anonymous(c, t, &r);
+    c->incomplete = r.key == 0 && requires_login(c->host, t); /* An earlier release has stored no login. */
+    return check_password(c, NULL, &r);
 }

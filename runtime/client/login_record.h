@@ -14,8 +14,8 @@
 
 #include "client/client_protocol.h"
 
-/* Appends the record of an authenticated MQTT client, or nothing for an anonymous one. *configured is
- * set if that name is one of the configuration's `users`. Returns false on allocation failure. */
+/* Appends the record of an MQTT client. *configured is set if its name is one of the configuration's `users`.
+ * Returns false on allocation failure. */
 bool login_record_write(const struct client *c, bool is_leaf, struct codec_out *out, bool *configured);
 
 struct login_record_check {

@@ -373,6 +373,46 @@ static void test_the_will_of_a_changed_user_is_discarded(void)
     }
 }
 
+static void test_a_password_that_cannot_be_compared_gets_a_warning(void)
+{
+    for (int i = 0; i < 4; i++) {
+        bool crashes = i & 1, is_hashed = i & 2;
+        start(configure(is_hashed ? USERS(USER(HASH), "") : USERS(USER("p"), "")));
+        disconnect(connect_device("u", "p"), crashes);
+        expect_will(log_in("admin"), NULL);
+        CU_ASSERT_EQUAL(in_log("cannot check whether its user was revoked"), crashes && !is_hashed);
+        end();
+    }
+}
+
+static void test_an_anonymous_will_ends_when_a_login_is_required(void)
+{
+#define GUEST(subject)                                                                             \
+    "no_auth_user: u\nauthorization { users: [{user: admin, password: p}, {user: u, password: p, " \
+    "permissions: {publish: " subject "}}] }"
+    static const struct {
+        const char *after;
+        bool crashes;
+        const char *refusal;
+    } rows[] = {
+        {"", false, NULL},
+        {"", true, NULL},
+        {"authorization {user: admin, password: p}", false, "a login is now required"},
+        {"authorization {users: [{user: admin, password: p}]}", true, "a login is now required"},
+        {GUEST("gone"), true, NULL},
+        {GUEST("other"), true, "no longer publish"},
+    };
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        start(configure(""));
+        struct sim_client *c = connect_device("u", "p"); /* The server ignores these credentials. */
+        configure(rows[i].after);
+        disconnect(c, rows[i].crashes);
+        CU_ASSERT(rows[i].crashes || sim_server_reload(server, config));
+        expect_will(log_in("admin"), rows[i].refusal);
+        end();
+    }
+}
+
 static void test_a_will_outlasts_a_reload_that_its_client_has_passed(void)
 {
     start(configure(USERS(USER(HASH), "")));
@@ -489,6 +529,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_will_follows_a_reauthentication),
     UNIT_TEST(test_a_will_that_cannot_be_checked_gets_a_warning),
     UNIT_TEST(test_the_will_of_a_changed_user_is_discarded),
+    UNIT_TEST(test_a_password_that_cannot_be_compared_gets_a_warning),
+    UNIT_TEST(test_an_anonymous_will_ends_when_a_login_is_required),
     UNIT_TEST(test_a_will_outlasts_a_reload_that_its_client_has_passed),
     UNIT_TEST(test_the_will_of_a_removed_nkey_is_discarded),
     UNIT_TEST(test_a_will_ends_with_the_issuer_of_its_callout),
