@@ -24,6 +24,9 @@ set(MIDGE_TESTS_ALSO_WITH_GO
 # The gate under AddressSanitizer and UndefinedBehaviorSanitizer: unit tests, simulations and the fuzzers' seeds.
 set(MIDGE_ASAN_TESTS "test_.*" "fuzz_.*" "certs" "scenarios_sanitized")
 
+# Tests that plant bugs in the server to check a simulation. The gate plays them only without a sanitizer.
+set(MIDGE_PLANTED_BUG_TESTS "test_.*_bugs")
+
 # The gate under ThreadSanitizer: the tests that cross threads.
 set(MIDGE_TSAN_TESTS
     "test_(auth|blocking|delivery|embed|epoch|http_client|job_pool|mailbox|node_checks|profile|program|raft_shard|sublist)"
@@ -35,7 +38,7 @@ set(MIDGE_TSAN_TESTS
 set(MIDGE_COMPUTING_SHARE 13)
 
 # Long tests start early. A new build directory has no times from an earlier run, and would end with one of them alone.
-set(MIDGE_LONG_TESTS "commands" "test_(growth|history_programs|mqtt_sim|raft_sim_bugs|store_tool|volumes)")
+set(MIDGE_LONG_TESTS "commands" "test_(growth|history_program.*|mqtt_sim.*|raft_sim_bugs|store_tool|volumes)")
 
 # Tests that mostly wait for up to three servers, and their share of the budget.
 set(MIDGE_WAITING_TESTS
@@ -68,6 +71,10 @@ function(midge_add_test name program)
     set(in_gate ON)
     if(MIDGE_SANITIZE STREQUAL "address")
         midge_is_listed(${name} MIDGE_ASAN_TESTS in_gate)
+        midge_is_listed(${name} MIDGE_PLANTED_BUG_TESTS plants_bugs)
+        if(plants_bugs)
+            set(in_gate OFF)
+        endif()
     elseif(MIDGE_SANITIZE STREQUAL "thread")
         midge_is_listed(${name} MIDGE_TSAN_TESTS in_gate)
     endif()

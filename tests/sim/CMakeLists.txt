@@ -84,14 +84,15 @@ foreach(function permissions_needs_filter leaf_rules_may_grant_get leaf_rules_to
 endforeach()
 
 # MQTT sessions.
-midge_warnings_for(test_mqtt_sim.c)
+midge_warnings_for(test_mqtt_sim.c test_mqtt_sim_bugs.c)
 foreach(name test_mqtt_cases test_mqtt_backlogs test_mqtt_edges)
     midge_warnings_for(${name}.c)
     midge_test(${name} ${name}.c)
     target_link_libraries(${name} PRIVATE midge-sim-alloc)
 endforeach()
 midge_test(test_mqtt_sim test_mqtt_sim.c)
-target_link_options(test_mqtt_sim PRIVATE -Wl,--wrap=mqtt_queue_restore -Wl,--wrap=mqtt_queue_pubrec
+midge_test(test_mqtt_sim_bugs test_mqtt_sim_bugs.c)
+target_link_options(test_mqtt_sim_bugs PRIVATE -Wl,--wrap=mqtt_queue_restore -Wl,--wrap=mqtt_queue_pubrec
                     -Wl,--wrap=queue_ack_write -Wl,--wrap=queue_filter_write -Wl,--wrap=stream_remove_own
                     -Wl,--wrap=mqtt_parse_response -Wl,--wrap=mqtt_socket_is_full -Wl,--wrap=mqtt_is_paced
                     -Wl,--wrap=mqtt_retained_is_current -Wl,--wrap=mqtt_pace_acked -Wl,--wrap=queue_order_read)
@@ -137,8 +138,11 @@ if(NOT MIDGE_SANITIZE) # it checks the generator, and no result of the server
     target_link_libraries(test_history_grammar PRIVATE midge-history midge-sim-alloc)
     target_link_options(test_history_grammar PRIVATE -Wl,--wrap=js_document_read)
 endif()
+midge_warnings_for(test_history_program_bugs.c)
+midge_test(test_history_program_bugs test_history_program_bugs.c)
+target_link_libraries(test_history_program_bugs PRIVATE midge-history midge-sim-alloc)
 foreach(function consumer_state_decode stream_limits backup_reader_feed raft_new raft_has_diverged)
-    target_link_options(test_history_programs PRIVATE -Wl,--wrap=${function})
+    target_link_options(test_history_program_bugs PRIVATE -Wl,--wrap=${function})
 endforeach()
 
 midge_warnings_for(test_consumer_resumes.c test_move_between_clusters.c)
