@@ -177,7 +177,7 @@ static slice members_of(slice hello)
 {
     uint64_t count = hello.len < AT_MEMBERS ? 0 : get_u64(hello.ptr + AT_MEMBER_COUNT);
     bool valid = count > 0 && count <= RAFT_PEERS_MAX && hello.len >= AT_MEMBERS + count * sizeof(raft_id);
-    return valid ? slice_make(hello.ptr + AT_MEMBERS, count * sizeof(raft_id)) : SLICE_EMPTY;
+    return valid ? slice_make(hello.ptr + AT_MEMBERS, (size_t)count * sizeof(raft_id)) : SLICE_EMPTY;
 }
 
 /* Returns SIZE_MAX if the server is not among them. */
