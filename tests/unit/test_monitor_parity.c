@@ -67,6 +67,21 @@ static void wait_for_closed(const struct peer *p, int count)
     config_folder_need(there, "closed connections");
 }
 
+/* The Go server counts an API request as in flight until after its reply. Both servers get the same requests
+ * here, because /varz counts them. */
+static void wait_for_idle_api(const struct peer *a, const struct peer *b)
+{
+    bool idle = false;
+    for (int i = 0; i < 2000 && !idle; i++) {
+        char *first = peer_get(a, "/jsz"), *second = peer_get(b, "/jsz");
+        idle = strstr(first, "\"inflight\"") == NULL && strstr(second, "\"inflight\"") == NULL;
+        free(first);
+        free(second);
+        go_nap();
+    }
+    config_folder_need(idle, "the end of the API requests");
+}
+
 /* Values that are what they are: of them only the type is compared. */
 static bool is_volatile(const char *path, const char *key)
 {
@@ -371,6 +386,7 @@ static void test_jetstream(void)
     start(&b);
     play_streams(&a);
     play_streams(&b);
+    wait_for_idle_api(&a, &b);
     for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++)
         compare_both(&a, &b, paths[i], false);
     stop(&a);
