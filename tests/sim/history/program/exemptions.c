@@ -174,6 +174,8 @@ static const struct exemption exemptions[] = {
      {"^update <S> .*'interest'", EVENT, "^delete [MG]|'mirror':null|^update G .*'sources':"}},
     {"abandoned-consumer-expires-later", ALLOWED, "^[ST] state: /message", EVENT,
      {"^update <S> .*'interest'(.|\n)*(delete [MG]|'mirror':null|'sources':\\[])"}},
+    {"abandoned-consumer-expires-later", ALLOWED, "^[ST] state: /message", "^event .*\\[same last sequence]",
+     {"(^delete [MG]|'mirror':null|'sources':\\[]).*\n([^t].*\n)*update <S> .*'interest'.*\n([^t].*\n)*event "}},
     /* So long it also counts against the limit for a client's sourcing consumers. */
     {"abandoned-consumer-expires-later", ALLOWED, " reply: [^}]*10026", "^consumer.*'sourcing':true", {COPIED, EVENT}},
     /* The replay of its creation resets a consumer for sourcing, which repeats what is not acknowledged. */
