@@ -6,6 +6,7 @@
 #include "fabric/gateway/gateway_private.h"
 #include "fabric/gateway/gateway_view.h"
 #include "fabric/link/interest_line.h"
+#include "fabric/link/no_memory.h"
 
 #include <stdlib.h>
 
@@ -26,11 +27,20 @@ static enum stage stage_of(const struct gateway *g, const struct account_link *a
     return (enum stage)adverts_get(&g->adverts, &key);
 }
 
-static bool set_stage(struct gateway *g, const struct account_link *at, enum stage stage)
+/* Records what the peer is told. Returns true if that is a change. */
+static bool record(struct gateway *g, struct touched *t, const struct adverts_key *key, uint64_t value)
+{
+    uint64_t before;
+    if (adverts_set(&g->adverts, key, value, &before))
+        return before != value;
+    link_no_memory(&g->link, t);
+    return false;
+}
+
+static bool set_stage(struct gateway *g, struct touched *t, const struct account_link *at, enum stage stage)
 {
     const struct adverts_key key = stage_key(at);
-    uint64_t before;
-    return adverts_set(&g->adverts, &key, stage, &before);
+    return record(g, t, &key, stage);
 }
 
 /* ---- lines ---- */
@@ -59,9 +69,7 @@ static void write_command(struct gateway *g, struct touched *t, slice account, u
     const struct codec_info info = {
         .gateway = gateways_of(g)->options.name, .gateway_cmd = command, .gateway_cmd_payload = account};
     codec_info_write(&out, &info, CODEC_INFO_NO_SPACE);
-    if (codec_out_ok(&out))
-        outbox_append(&g->link.conn.out, codec_out_slice(&out), t);
-    free(out.ptr);
+    link_send_lines(&g->link, &out, t);
 }
 
 /* ---- changes ---- */
@@ -72,15 +80,13 @@ static void tell_locked(struct gateway *g, struct touched *t, const struct accou
 {
     enum stage stage = stage_of(g, at);
     const struct adverts_key key = {at->account->id, subject, queue, SLICE_EMPTY};
-    uint64_t before;
-    bool back = stage == NOBODY && wanted && set_stage(g, at, ALL);
+    bool back = stage == NOBODY && wanted && set_stage(g, t, at, ALL);
     if (back) { /* the peer has forgotten the account: all that is wanted in it is this one subject */
         if (queue.len == 0)
             write_account(g, t, at->account->name, true);
         write_command(g, t, at->account->name, GATEWAY_ALL_BEGIN);
     }
-    if ((back || stage == ALL || (stage == GROUPS && queue.len > 0)) &&
-        adverts_set(&g->adverts, &key, wanted, &before) && before != wanted)
+    if ((back || stage == ALL || (stage == GROUPS && queue.len > 0)) && record(g, t, &key, wanted))
         write_interest(g, t, at->account->name, subject, queue, wanted);
     if (back)
         write_command(g, t, at->account->name, GATEWAY_ALL_END);
@@ -149,7 +155,9 @@ void gateway_remote_changed(struct account_link *at, struct epoch_reader *caller
         return; /* the other cluster asks that hub itself, or all of it would come there twice */
     uint64_t before = adverts_get(&a->others, &key);
     uint64_t after = came ? before + 1 : before > 0 ? before - 1 : 0;
-    if (adverts_set(&a->others, &key, after, &before) && (before > 0) != (after > 0) && local == 0)
+    if (!adverts_set(&a->others, &key, after, &before))
+        link_no_memory_for_sub(sub, caller, at->fabric->options.params.log);
+    else if ((before > 0) != (after > 0) && local == 0)
         tell_all(at, caller, key.subject, key.queue, after > 0);
 }
 
@@ -190,7 +198,7 @@ static bool enter_account(struct gateway *g)
     if (accounts_find(accounts_now(g->link.params->accounts), name) != at->account)
         return false; /* a reload has removed it */
     pthread_mutex_lock(&g->lock);
-    bool enter = stage_of(g, at) < stage && set_stage(g, at, stage);
+    bool enter = stage_of(g, at) < stage && set_stage(g, &g->link.conn.loop->touched, at, stage);
     if (enter && g->replay_plain)
         write_command(g, &g->link.conn.loop->touched, name, GATEWAY_ALL_BEGIN);
     pthread_mutex_unlock(&g->lock);
@@ -227,9 +235,7 @@ static void tell_of_cluster(void *ctx, const struct codec_info *info)
     struct codec_out out = {.grow = delivery_text_grow};
     if (!slice_eq_str(info->gateway, g->name))
         codec_info_write(&out, info, CODEC_INFO_NO_SPACE);
-    if (codec_out_ok(&out) && out.len > 0)
-        net_conn_send(&g->link.conn, codec_out_slice(&out));
-    free(out.ptr);
+    link_send_lines(&g->link, &out, &g->link.conn.loop->touched);
 }
 
 /* It should know all clusters that this one knows. */
@@ -306,7 +312,8 @@ void gateway_send_no_interest(struct gateway *g, slice account, const struct acc
     bool tell;
     pthread_mutex_lock(&g->lock);
     if (at != NULL) {
-        tell = stage_of(g, at) == ALL && is_empty(at) && set_stage(g, at, NOBODY);
+        tell =
+            stage_of(g, at) == ALL && is_empty(at) && set_stage(g, &g->link.conn.loop->touched, at, NOBODY);
     } else {
         tell = (g->strangers < STRANGERS_MAX || adverts_get(&g->adverts, &stranger) > 0) &&
                adverts_set(&g->adverts, &stranger, 1, &before) && before == 0;

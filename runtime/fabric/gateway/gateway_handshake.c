@@ -1,6 +1,7 @@
 /* INFO and CONNECT between clusters, and what INFO says later: docs/spec/fabric.md 4.3 to 4.6. */
 #include "fabric/gateway/gateway_private.h"
 #include "fabric/link/peer_auth.h"
+#include "fabric/link/no_memory.h"
 
 #include <midge/connect.h>
 #include <stdarg.h>
@@ -43,9 +44,7 @@ void gateway_send_info(struct gateway *g, struct touched *t)
     info.gateway_urls = own_urls(gs);
     info.tls_required = info.tls_verify = g->link.params->tls != NULL;
     codec_info_write(&out, &info, CODEC_INFO_NO_SPACE);
-    if (codec_out_ok(&out))
-        outbox_append(&g->link.conn.out, codec_out_slice(&out), t);
-    free(out.ptr);
+    link_send_lines(&g->link, &out, t);
     free(info.gateway_urls.items);
 }
 
@@ -59,9 +58,7 @@ static void send_connect(struct gateway *g)
                                           .name = o->info.server_id,
                                           .gateway = o->name};
     codec_route_connect_write(&out, &c);
-    if (codec_out_ok(&out))
-        net_conn_send(&g->link.conn, codec_out_slice(&out));
-    free(out.ptr);
+    link_send_lines(&g->link, &out, &g->link.conn.loop->touched);
 }
 
 /* -ERR with another text than the log has. */
@@ -269,9 +266,7 @@ static void tell_route(struct route *r, const struct codec_info *info, struct to
 {
     struct codec_out out = {.grow = delivery_text_grow};
     codec_info_write(&out, info, CODEC_INFO_NO_SPACE);
-    if (codec_out_ok(&out))
-        outbox_append(&r->link.conn.out, codec_out_slice(&out), t);
-    free(out.ptr);
+    link_send_lines(&r->link, &out, t);
 }
 
 /* Not this server's own id: an old server would take it for a route. */

@@ -7,6 +7,7 @@
 
 #include "account/loader.h"
 #include "fabric/link/interest_key.h"
+#include "fabric/link/no_memory.h"
 
 #include <midge/subject.h>
 #include <stdlib.h>
@@ -32,9 +33,12 @@ static struct remote_interest *find_or_add(struct gateway *g, slice account, enu
     if (h != NULL)
         return h;
     struct account *loaded = account_of(g, account);
-    if ((loaded == NULL && !held_has_room(&g->link, &g->held, account)) ||
-        (h = calloc(1, sizeof *h + account.len)) == NULL)
+    if (loaded == NULL && !held_has_room(&g->link, &g->held, account))
         return NULL;
+    if ((h = calloc(1, sizeof *h + account.len)) == NULL) {
+        link_no_memory_here(&g->link);
+        return NULL;
+    }
     g->held.names += loaded == NULL;
     h->mode = mode;
     h->misses.table.seed = g->subs.seed;
@@ -59,8 +63,10 @@ static void set_again(struct gateway *g, struct remote_interest *h, bool again)
 static struct sub *make_sub(struct gateway *g, slice subject, slice queue, slice key)
 {
     struct sub *sub = sub_new(subject, queue, key, (struct sub_target *)&g->link.peer);
-    if (sub == NULL)
+    if (sub == NULL) {
+        link_no_memory_here(&g->link);
         return NULL;
+    }
     delivery_set_kind(sub, DELIVERY_ROUTE);
     sub->flags |= SUB_REMOTE;
     return sub;
@@ -94,12 +100,15 @@ static void add(struct gateway *g, struct remote_interest *h, struct sub *sub)
         return;
     if (!sid_map_insert(&g->subs, sub)) {
         sub_free(sub);
+        link_no_memory_here(&g->link);
     } else if (h->account != NULL ? sublist_insert(h->account->sublist, &g->link.conn.loop->reader, sub) >= 0
                                   : held_add(&g->link, &g->held, &h->held, name_of(h), sub)) {
         count(g, h, sub_queue(sub), 1);
     } else {
         sid_map_remove(&g->subs, sub);
         sub_free(sub);
+        if (h->account != NULL) /* held_add records what it could not hold. */
+            link_no_memory_here(&g->link);
     }
 }
 
@@ -133,7 +142,9 @@ static void store(struct gateway *g, struct remote_interest *h, const struct cod
     if (gained && h->account == NULL &&
         (h->held.bytes > HELD_ACCOUNT_MAX / 8 || g->held.bytes > HELD_TOTAL_MAX / 4))
         accounts_lookup(g->link.params->accounts, in->account);
-    if (gained && known == NULL && key.len > 0)
+    if (key.len == 0)
+        link_no_memory_here(&g->link);
+    else if (gained && known == NULL)
         add(g, h, make_sub(g, in->subject, in->queue, key));
     else if (!gained && known != NULL)
         drop(g, h, known);

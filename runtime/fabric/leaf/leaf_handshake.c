@@ -1,6 +1,7 @@
 /* INFO and CONNECT between a leaf node and its hub: docs/spec/fabric.md 5.3. */
 #include "fabric/link/frame.h"
 #include "fabric/leaf/leaf_private.h"
+#include "fabric/link/no_memory.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,13 +12,6 @@
 static void keep(char *to, size_t size, slice text)
 {
     snprintf(to, size, "%.*s", LOG_SLICE(text));
-}
-
-static void say(struct leaf *f, struct codec_out *out)
-{
-    if (codec_out_ok(out))
-        net_conn_send(&f->link.conn, codec_out_slice(out));
-    free(out->ptr);
 }
 
 /* ---- what this side says ---- */
@@ -107,7 +101,7 @@ static void send_info(struct leaf *f, bool answer)
     if (answer && f->link.header_allowance > 0)
         put_limit(f, &out);
     free(urls);
-    say(f, &out);
+    link_send_lines(&f->link, &out, &f->link.conn.loop->touched);
 }
 
 /* All that a hub wants of an INFO: who dials is named by CONNECT. */
@@ -117,7 +111,7 @@ static void send_compression(struct leaf *f)
     const struct codec_info info = {.client_id = f->link.peer.number,
                                     .compression = link_compression(&f->link)};
     codec_info_write(&out, &info, CODEC_INFO_SPACE);
-    say(f, &out);
+    link_send_lines(&f->link, &out, &f->link.conn.loop->touched);
 }
 
 static void send_connect(struct leaf *f)
@@ -157,7 +151,7 @@ static void send_connect(struct leaf *f)
     codec_leaf_connect_write(&out, &c);
     if (f->peer_is_midge)
         put_limit(f, &out);
-    say(f, &out);
+    link_send_lines(&f->link, &out, &f->link.conn.loop->touched);
     f->sent_connect = true;
     leaf_await(f, ANSWER);
 }

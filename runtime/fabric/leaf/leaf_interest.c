@@ -12,6 +12,7 @@
 #include "base/hash.h"
 #include "fabric/link/interest_key.h"
 #include "fabric/link/interest_line.h"
+#include "fabric/link/no_memory.h"
 
 #include <assert.h>
 #include <midge/subject.h>
@@ -81,12 +82,13 @@ static uint64_t hash_of_address(const struct leaf_account *a, const struct sub *
     return table_hash_u64(&a->later_subs, (uint64_t)(uintptr_t)sub);
 }
 
-static void add_wish(struct leaf_account *a, const struct sub *sub, unsigned kind)
+/* Returns false on allocation failure. */
+static bool add_wish(struct leaf_account *a, const struct sub *sub, unsigned kind)
 {
     uint64_t hash = hash_of(a, sub_subject(sub), sub_queue(sub));
     struct remote_sub *w = malloc(sizeof *w), *head = first_wish(table_for(a, kind), hash);
     if (w == NULL)
-        return;
+        return false;
     *w = (struct remote_sub){.sub = sub, .kind = kind, .previous = head};
     if (head == NULL) {
         table_add(table_for(a, kind), &w->link, hash);
@@ -98,6 +100,7 @@ static void add_wish(struct leaf_account *a, const struct sub *sub, unsigned kin
         table_add(&a->later_subs, &w->link, hash_of_address(a, sub));
     }
     count_interest(sub, 1);
+    return true;
 }
 
 static struct remote_sub *find_later_wish(const struct leaf_account *a, const struct sub *sub)
@@ -352,12 +355,21 @@ static void write_line(struct leaf *f, struct touched *t, slice subject, slice q
     interest_line_write(&f->link, t, &e, subject.len + queue.len);
 }
 
+static void advertise(struct leaf *f, struct touched *t, slice subject, slice queue, uint64_t count)
+{
+    const struct adverts_key key = {0, subject, queue, SLICE_EMPTY};
+    uint64_t before;
+    if (!adverts_set(&f->adverts, &key, count, &before))
+        link_no_memory(&f->link, t);
+    else if (before != count)
+        write_line(f, t, subject, queue, count);
+}
+
 /* Advertises what differs from what the connection has received. The caller holds a->lock. */
 static void tell(struct leaf_account *a, struct leaf *f, struct touched *t, slice subject, slice queue,
                  uint64_t local, const struct tally *tally)
 {
-    const struct adverts_key key = {0, subject, queue, SLICE_EMPTY};
-    uint64_t before, now = local;
+    uint64_t now = local;
     if (local == 0 || queue.len > 0)
         now += tally != NULL ? tallied_for(tally, f) : count_for(a, f, subject, queue);
     if (now > 0 && !leaf_rules_may_advertise(leaf_rules_of(f), subject, queue) &&
@@ -368,13 +380,9 @@ static void tell(struct leaf_account *a, struct leaf *f, struct touched *t, slic
         now = !leaf_mqtt_hides(f, subject);
     if (queue.len == 0 && leaf_choice_applies(f, subject)) {
         /* This comes first, so that the hub sends no message without choosing a server for it. */
-        const struct adverts_key choice = {0, subject, slice_str(f->choice_group), SLICE_EMPTY};
-        uint64_t imported = now > 0 && is_imported(a, subject, queue);
-        if (adverts_set(&f->adverts, &choice, imported, &before) && before != imported)
-            write_line(f, t, subject, choice.queue, imported);
+        advertise(f, t, subject, slice_str(f->choice_group), now > 0 && is_imported(a, subject, queue));
     }
-    if (adverts_set(&f->adverts, &key, now, &before) && before != now)
-        write_line(f, t, subject, queue, now);
+    advertise(f, t, subject, queue, now);
 }
 
 /* Advertises a change to every connection, or without `isolated_too` to those that are not isolated. */
@@ -463,10 +471,10 @@ void leaf_remote_changed(void *ctx, struct epoch_reader *caller, const struct su
     struct leaf_account *a = at->leafs;
     enum remote_sub_kind kind = kind_of(sub);
     pthread_mutex_lock(&a->lock);
-    if (came)
-        add_wish(a, sub, kind);
-    else
+    if (!came)
         remove_wish(a, sub, kind);
+    else if (!add_wish(a, sub, kind))
+        link_no_memory_for_sub(sub, caller, at->fabric->options.params.log);
     if (reaches_isolated(kind))
         catalog_update(a, sub_subject(sub), sub_queue(sub), local);
     if (is_noticed(a, sub, kind))
@@ -666,14 +674,14 @@ static void remove_interest(struct leaf *f, struct sub *sub)
 }
 
 /* `known` is the same queue interest with another weight, or NULL. It is removed last, so that no message in
- * between finds the group without this member. */
-static void add_interest(struct leaf *f, const struct codec_fabric_interest *in, slice key, struct sub *known)
+ * between finds the group without this member. Returns false on allocation failure. */
+static bool add_interest(struct leaf *f, const struct codec_fabric_interest *in, slice key, struct sub *known)
 {
     struct epoch_reader *r = &f->link.conn.loop->reader;
     struct account *a = f->principal.account;
     struct sub *sub = sub_new(in->subject, in->queue, key, (struct sub_target *)&f->link.peer);
     if (sub == NULL)
-        return;
+        return false;
     delivery_set_kind(sub, DELIVERY_LEAF);
     sub->flags |= SUB_REMOTE;
     sub->born = sub_time(f->link.conn.loop->now);
@@ -683,16 +691,17 @@ static void add_interest(struct leaf *f, const struct codec_fabric_interest *in,
                                                              : 1);
     if (sublist_insert(a->sublist, r, sub) < 0) {
         sub_free(sub);
-        return;
+        return false;
     }
-    if (!is_own_affair(in->subject))
-        shadows_follow(&f->shadows, a, sub, r);
+    bool complete = is_own_affair(in->subject) || shadows_follow(&f->shadows, a, sub, r);
     if (known != NULL)
         remove_interest(f, known);
     if (!sid_map_insert(&f->subs, sub)) {
         shadows_leave(&f->shadows, sub, r);
         sublist_remove(a->sublist, r, sub);
+        return false;
     }
+    return complete;
 }
 
 void leaf_follow_streams(struct leaf *f)
@@ -704,7 +713,7 @@ void leaf_follow_streams(struct leaf *f)
     for (struct sub *sub; (sub = sid_map_next(&f->subs, &at)) != NULL;) {
         if (!is_own_affair(sub_subject(sub)) &&
             !shadows_follow(&f->shadows, f->principal.account, sub, &f->link.conn.loop->reader))
-            link_log(&f->link, LOG_ERR, "out of memory for a subscription");
+            link_no_memory_here(&f->link);
     }
 }
 
@@ -736,11 +745,14 @@ void leaf_on_interest(struct link *l, const struct codec_fabric_interest *in, bo
     interest_key_make(&made, CODEC_LEAF, in);
     const slice key = made.text;
     struct sub *known = key.len == 0 ? NULL : sid_map_find(&f->subs, key);
+    bool ok = key.len > 0;
     if (known != NULL && !gained)
         remove_interest(f, known);
-    else if (key.len > 0 && gained && (known != NULL ? in->queue.len > 0 : leaf_has_room_for_sub(f)))
-        add_interest(f, in, key, known);
+    else if (ok && gained && (known != NULL ? in->queue.len > 0 : leaf_has_room_for_sub(f)))
+        ok = add_interest(f, in, key, known);
     interest_key_free(&made);
+    if (!ok)
+        link_no_memory_here(l);
 }
 
 void leaf_prefetch_interest(struct link *l, const struct codec_fabric_interest *in)

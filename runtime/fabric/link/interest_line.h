@@ -19,6 +19,8 @@ static inline void interest_line_write(struct link *l, struct touched *t, const 
     uint8_t *at = o->state == OUTBOX_OPEN ? outbox_room(o, room) : NULL;
     if (at != NULL)
         outbox_put(o, codec_fabric_encode(l->kind->dialect, e, at, room), t);
+    else if (o->state == OUTBOX_NO_MEMORY)
+        outbox_touch(o, t); /* Its loop closes the link. */
     outbox_unlock(o);
 }
 

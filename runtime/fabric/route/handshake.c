@@ -3,6 +3,7 @@
 #include "base/address.h"
 #include "base/url.h"
 #include "fabric/link/peer_auth.h"
+#include "fabric/link/no_memory.h"
 
 #include <midge/connect.h>
 #include <stdio.h>
@@ -16,13 +17,6 @@ static void keep(char *to, size_t size, slice text)
 }
 
 /* ---- what this side says ---- */
-
-static void say(struct route *r, struct codec_out *out, struct touched *t)
-{
-    if (codec_out_ok(out))
-        outbox_append(&r->link.conn.out, codec_out_slice(out), t);
-    free(out->ptr);
-}
 
 static void put_rights(const struct fabric *f, struct codec_info *info)
 {
@@ -70,7 +64,7 @@ static void put_info_as(struct route *r, const char *cluster, bool dynamic, bool
         info.connect_urls = info.ws_connect_urls = (struct codec_json_strings){0};
     put_rights(fabric_of(r), &info);
     codec_info_write(&out, &info, CODEC_INFO_SPACE);
-    say(r, &out, t);
+    link_send_lines(&r->link, &out, t);
 }
 
 static void put_info(struct route *r, bool lame_duck, struct touched *t)
@@ -112,7 +106,7 @@ static void send_connect(struct route *r)
     fabric_cluster(fabric_of(r), cluster, &c.cluster_dynamic);
     c.cluster = slice_str(cluster);
     codec_route_connect_write(&out, &c);
-    say(r, &out, &r->link.conn.loop->touched);
+    link_send_lines(&r->link, &out, &r->link.conn.loop->touched);
 }
 
 /* Whoever dials for a pool tells its slot, once it knows that: with the INFO that comes later. */
@@ -168,9 +162,7 @@ void route_send_gossip(struct route *to, const struct route *of, uint8_t gossip,
     info.route_pool_size = of->pooled ? pool_size(fabric_of(to)) : 0;
     info.route_account = slice_str(of->account);
     codec_info_write(&out, &info, CODEC_INFO_NO_SPACE);
-    if (codec_out_ok(&out))
-        outbox_append(&to->link.conn.out, codec_out_slice(&out), t);
-    free(out.ptr);
+    link_send_lines(&to->link, &out, t);
 }
 
 /* ---- the cluster's name ---- */
@@ -345,7 +337,7 @@ static void hear_of_account(struct route *r, const struct codec_info *info)
         return; /* an answer: this server has not asked */
     route_drop_account(r, info->route_account);
     codec_info_write(&out, &answer, CODEC_INFO_SPACE);
-    say(r, &out, &r->link.conn.loop->touched);
+    link_send_lines(&r->link, &out, &r->link.conn.loop->touched);
 }
 
 static void hear(struct route *r, const struct codec_info *info)

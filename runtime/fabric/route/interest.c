@@ -2,6 +2,7 @@
 #include "fabric/leaf/leaf_hooks.h"
 #include "fabric/link/interest_line.h"
 #include "interest/shared_queue.h"
+#include "fabric/link/no_memory.h"
 
 static void write_line(struct route *r, struct touched *t, const struct account *a,
                        const struct adverts_key *k, uint64_t number)
@@ -18,17 +19,6 @@ static void write_line(struct route *r, struct touched *t, const struct account 
                      .queue = k->queue,
                      .weight = number > UINT32_MAX ? UINT32_MAX : (uint32_t)number}};
     interest_line_write(&r->link, t, &e, k->origin.len + a->name.len + k->subject.len + k->queue.len);
-}
-
-/* Makes the route's own loop close it. The next connection advertises all interest again. */
-static void fail_outbox(struct outbox *o, struct touched *t)
-{
-    outbox_lock(o);
-    if (o->state == OUTBOX_OPEN) {
-        o->state = OUTBOX_NO_MEMORY;
-        outbox_touch(o, t);
-    }
-    outbox_unlock(o);
 }
 
 /* The route's lock is held. */
@@ -54,7 +44,7 @@ static void tell(struct route *r, struct touched *t, const struct account *a, co
         now = 0;
     pthread_mutex_lock(&r->lock);
     if (r->advertising && !adverts_set(&r->adverts, key, now, &before))
-        fail_outbox(&r->link.conn.out, t);
+        link_no_memory(&r->link, t);
     else if (r->advertising && (before != now || (again && now > 0)))
         write_line(r, t, a, key, now);
     if (r->advertising && now > 0)

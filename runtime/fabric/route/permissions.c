@@ -3,6 +3,7 @@
 
 #include "account/reply_prefix.h"
 #include "codec/bytes.h"
+#include "fabric/link/no_memory.h"
 
 #include <midge/subject.h>
 #include <stdlib.h>
@@ -157,7 +158,7 @@ bool route_store_permissions(struct route *r, const struct codec_info *info)
     struct peer_permissions *new = new_said(info);
     if (new ==
         NULL) { /* The old import list would go on filtering. The next connection brings the new one. */
-        link_request_close(&r->link, &r->link.conn.loop->touched, "Out Of Memory");
+        link_no_memory_here(&r->link);
         return false;
     }
     bool more = old != NULL && !slice_eq(old->export, new->export);

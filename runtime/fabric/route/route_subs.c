@@ -7,6 +7,7 @@
 
 #include "account/loader.h"
 #include "fabric/link/interest_key.h"
+#include "fabric/link/no_memory.h"
 
 #include <midge/subject.h>
 #include <stdlib.h>
@@ -131,13 +132,14 @@ static struct route_account *add_account(struct route *r, slice name)
     if (account == NULL && !held_has_room(&r->link, &r->held, name))
         return NULL;
     struct route_account *a = calloc(1, sizeof *a + name.len);
-    if (a == NULL)
-        return NULL;
-    memcpy(a->text, slice_ptr(name), name.len);
-    a->name = slice_make(a->text, name.len);
-    a->subs.seed = r->seed;
-    if (!names_put(&r->accounts, a->name, a)) {
+    if (a != NULL) {
+        memcpy(a->text, slice_ptr(name), name.len);
+        a->name = slice_make(a->text, name.len);
+        a->subs.seed = r->seed;
+    }
+    if (a == NULL || !names_put(&r->accounts, a->name, a)) {
         free(a);
+        link_no_memory_here(&r->link);
         return NULL;
     }
     bind_account(r, a, account);
@@ -167,8 +169,10 @@ static bool follow_account(struct route *r, struct route_account *a)
     a->subs = (struct sid_map){.seed = r->seed};
     a->held = (struct held_account){0};
     bind_account(r, a, now);
-    for (const struct sub *s; (s = sid_map_next(&before.subs, &at)) != NULL;)
-        add_sub(r, a, make_sub(r, sub_subject(s), sub_queue(s), sub_sid(s), s->weight), NULL);
+    for (const struct sub *s; (s = sid_map_next(&before.subs, &at)) != NULL;) {
+        if (!add_sub(r, a, make_sub(r, sub_subject(s), sub_queue(s), sub_sid(s), s->weight), NULL))
+            link_no_memory_here(&r->link);
+    }
     unbind_account(r, &before);
     return true;
 }
@@ -205,7 +209,7 @@ void route_on_interest(struct link *l, const struct codec_fabric_interest *said,
     interest_key_make(&made, CODEC_ROUTE, &in);
     const slice key = made.text;
     struct sub *known = key.len == 0 ? NULL : sid_map_find(&a->subs, key);
-    bool ok = true;
+    bool ok = key.len > 0;
     if (known != NULL && !gained)
         remove_sub(r, a, known);
     else if (key.len > 0 && gained && (known == NULL || in.queue.len > 0))
@@ -213,8 +217,8 @@ void route_on_interest(struct link *l, const struct codec_fabric_interest *said,
     interest_key_free(&made);
     if (a->account == NULL && a->subs.count == 0 && !a->held.incomplete)
         remove_account(r, a);
-    if (!ok) /* The next connection brings all interest again. */
-        link_close(l, "Out Of Memory");
+    if (!ok)
+        link_no_memory_here(l);
 }
 
 void route_prefetch_interest(struct link *l, const struct codec_fabric_interest *said)
