@@ -516,6 +516,26 @@ static void a_gateway_leaves_a_frozen_server_at_its_first_attempt(void)
     end();
 }
 
+/* The hub's subscriptions for its edge servers have no link as their target. UBSan reports a gateway that
+ * reads one from them. */
+static void a_hub_with_a_gateway_serves_an_edge_server(void)
+{
+    for (unsigned n = 1; n <= 2; n++)
+        add_server("",
+                   JETSTREAM
+                   "accounts { SYS {} }\nsystem_account: SYS\nleafnodes { listen: \"10.0.0.%u:7422\" }\n"
+                   "cluster { name: a, listen: \"10.0.0.%u:6222\", routes: [\"nats://10.0.0.%u:6222\"] }\n"
+                   "gateway { name: a, listen: \"10.0.0.%u:7222\" }",
+                   n, n, 3 - n, n);
+    add_server("", EDGE);
+    sim_server_run(servers[0], 15 * SECOND);
+    subscribe_and_leave(0, 's', SUBSCRIBE_T);
+    publish(log_in(2, 'p', false), TO("t", 1), 't', 1);
+    sim_server_run(servers[0], SECOND);
+    CU_ASSERT_TRUE(receives(log_in(0, 's', true), "t"));
+    end();
+}
+
 static void messages_that_a_relay_gives_up_are_logged(void)
 {
     grow_to(3);
@@ -629,6 +649,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_value_that_was_in_flight_during_a_takeover_is_logged),
     UNIT_TEST(messages_of_another_domain_that_nothing_retries_are_logged),
     UNIT_TEST(a_full_edge_server_closes_no_publisher_of_another_leaf_node),
+    UNIT_TEST(a_hub_with_a_gateway_serves_an_edge_server),
     UNIT_TEST(a_gateway_leaves_a_frozen_server_at_its_first_attempt),
     UNIT_TEST(messages_that_a_relay_gives_up_are_logged),
     UNIT_TEST(a_purged_qos2_message_is_logged),

@@ -144,8 +144,8 @@ void gateway_remote_changed(struct account_link *at, struct epoch_reader *caller
 {
     struct gateway_account *a = at->gateways;
     const struct adverts_key key = {0, sub_subject(sub), sub_queue(sub), SLICE_EMPTY};
-    if (delivery_kind(sub) == DELIVERY_SERVICE_IMPORT)
-        return; /* the other cluster imports for itself */
+    if (delivery_kind(sub) != DELIVERY_ROUTE && delivery_kind(sub) != DELIVERY_LEAF)
+        return; /* An import or a service of MQTT has no peer, and the other cluster has its own. */
     const struct delivery_peer *peer = (const struct delivery_peer *)sub->target;
     if (peer->kind == DELIVERY_GATEWAY) {
         atomic_fetch_add_explicit(&at->account->abroad, came ? 1 : UINT64_MAX, memory_order_relaxed);
