@@ -231,12 +231,29 @@ static bool grow(struct run *r)
 
 /* ---- members ---- */
 
+/* Returns whether a word of an earlier change applies again, because that change was undone. */
+static bool confirms_again(const struct operator_config *c)
+{
+    const char *const names[] = {c->name, c->cluster, c->system_account};
+    for (const char *at = c->confirm_change; (at = strchr(at, '=')) != NULL;) {
+        const slice old = slice_make(at + 1, strcspn(at + 1, " "));
+        for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+            if (names[i] != NULL && slice_eq_str(old, names[i]))
+                return true;
+        }
+        at++;
+    }
+    return false;
+}
+
 static bool start_wrongly(struct run *r, unsigned server)
 {
     struct operator_config c = r->o.configs[server];
     unsigned mistake = below(r, 6), other = (server + 1) % OPERATOR_SERVERS;
     struct sim_server *const *servers = r->o.rig.servers;
     end_anyhow(r, server);
+    if (confirms_again(&c)) /* Any other word stays, and must not let a mistake pass. */
+        c.confirm_change[0] = '\0';
     if (mistake == 0 || mistake == 4)
         snprintf(c.name, sizeof c.name, "typo");
     c.system_account = mistake == 1 ? "OTHER" : c.system_account;
