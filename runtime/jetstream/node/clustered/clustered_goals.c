@@ -195,7 +195,8 @@ static bool describe_consumer(const struct js_clustered *c, struct js_goal *g, c
     g->revocable = !g->shared && fresh && m->member && m->old_consumer == NULL && !k->predates_start;
     /* A restored memory stream may have lost its messages since, and a memory consumer its state. If not,
      * a peer has that state. */
-    if ((m->stream->config.storage == STORE_FILE && !k->config.mem_storage) || !k->predates_start)
+    bool may_be_outdated = k->recovered || k->predates_start || may_have_led(c, m);
+    if ((m->stream->config.storage == STORE_FILE && !k->config.mem_storage) || !may_be_outdated)
         g->state = arena_copy(g->own.arena, k->state);
     if (group_has_log(&k->group)) {
         struct replica_config *r = describe_replica(c, g, m, fresh, k->predates_start, false);
