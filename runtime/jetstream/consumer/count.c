@@ -148,7 +148,7 @@ bool consumer_update_count(struct consumer *c, int64_t now)
     catch_up(c, now);
     /* While a tier is away, the info has an upper bound. The reply to a creation needs the true start, and
      * the true length of a list, by which clients find its end. */
-    bool is_new = wall_of(c, now) - c->created < CREATION_NS;
+    bool is_new = c->created > wall_of(c, now) - CREATION_NS; /* It may be STORE_TIME_NONE. */
     bool must_wait = (c->seeking && (c->config.direct || is_new)) || (c->lasts.loading && is_new);
     return (count_new(c) && !consumer_counting(c)) || (!must_wait && tier_store_is_away(c->stream->store));
 }

@@ -168,20 +168,20 @@ static struct hosted_source *make(struct hosted_stream *h, int64_t now)
     struct byte_buf identity = {0};
     bool ok = !stream_config(h->engine)->has_mirror ||
               hosted_file_read(h, ORIGIN, IDENTITY_MAX, &identity) == STORE_OK;
-    const struct sourcing_options o = {
-        .stream = h->engine,
-        .account = h->account->name,
-        .domain = h->shard->node->options.domain,
-        .mirrored = buf_view(&identity),
-        .at_once = h->just_created || stream_wall(h->engine, now) - stream_created(h->engine) < YOUNG,
-        .scoped_replies = h->shard->node->options.api_reply_v2,
-        .sink = {.ctx = s,
-                 .send = send_message,
-                 .subscribe = subscribe,
-                 .unsubscribe = unsubscribe,
-                 .wake_at = wake_at,
-                 .random = random_bytes,
-                 .log = log_line}};
+    const struct sourcing_options o = {.stream = h->engine,
+                                       .account = h->account->name,
+                                       .domain = h->shard->node->options.domain,
+                                       .mirrored = buf_view(&identity),
+                                       .at_once = h->just_created || stream_created(h->engine) >
+                                                                         stream_wall(h->engine, now) - YOUNG,
+                                       .scoped_replies = h->shard->node->options.api_reply_v2,
+                                       .sink = {.ctx = s,
+                                                .send = send_message,
+                                                .subscribe = subscribe,
+                                                .unsubscribe = unsubscribe,
+                                                .wake_at = wake_at,
+                                                .random = random_bytes,
+                                                .log = log_line}};
     s->configured = h->shard->loop->now;
     s->engine = ok ? sourcing_new(&o, now) : NULL;
     buf_free(&identity);

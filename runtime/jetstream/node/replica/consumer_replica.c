@@ -324,7 +324,9 @@ bool consumer_replica_open(struct hosted_stream *h, slice name, const struct con
     r->member.consumer = r->name;
     r->shard = h->shard;
     r->created = created;
-    r->young_until = h->shard->loop->now + (llabs(js_shard_wall(h->shard) - created) < TIMEOUT ? TIMEOUT : 0);
+    int64_t wall = js_shard_wall(h->shard);
+    bool is_young = created > wall - TIMEOUT && created < wall + TIMEOUT;
+    r->young_until = h->shard->loop->now + (is_young ? TIMEOUT : 0);
     r->turn.fn = run_turn;
     r->end = CONSUMER_LEADER_LOST;
     memcpy(r->name, slice_ptr(name), name.len);
