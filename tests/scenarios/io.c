@@ -370,7 +370,9 @@ void io_close(struct io_conn *conn, bool reset)
         SSL_shutdown(conn->ssl);
     }
     ERR_clear_error();
+    uint64_t counted = conn->counted;
     conn_reset(conn);
+    conn->counted = counted;
     conn->end = IO_CLOSED;
 }
 
