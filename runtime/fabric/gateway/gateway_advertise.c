@@ -27,7 +27,7 @@ static enum stage stage_of(const struct gateway *g, const struct account_link *a
     return (enum stage)adverts_get(&g->adverts, &key);
 }
 
-/* Records what the peer is told. Returns true if that is a change. */
+/* Stores an advertised value, and returns true if it has changed. An allocation failure closes the link. */
 static bool record(struct gateway *g, struct touched *t, const struct adverts_key *key, uint64_t value)
 {
     uint64_t before;
