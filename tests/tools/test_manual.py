@@ -5,6 +5,7 @@
 - Source files that the internals name by a partial path exist, and lie where the heading of their table says.
 - The architecture page names every directory of runtime/ and server/, the headers in MAPS every file of their
   directory, and differences.md every page of docs/differences/.
+- docs/limits.md names each exemption of the generated programs in a comment of its row, and no other.
 - Every `conf` block passes `midge -t`.
 - Every `./build.sh COMMAND` exists, and the chart matches its table.
 - The `sh` blocks of README.md and docs/getting-started.md run, in order, and print the `text` blocks that follow them.
@@ -84,6 +85,14 @@ def check_chart() -> None:
     drawn = subprocess.check_output(["awk", "-f", "tools/chart.awk", "docs/performance.md"], cwd=ROOT, text=True)
     check("<rect x=" in drawn and drawn == (ROOT / "docs/performance.svg").read_text(),
           "docs/performance.svg is stale: run ./build.sh bench chart")
+
+
+def check_exemptions() -> None:
+    source = (ROOT / "tests/sim/history/program/exemptions.c").read_text()
+    exempt = set(re.findall(r'"([^"]+)",\s*(?:ALLOWED|DEFECT)\b', source))
+    listed = set(re.findall(r"<!--exempt:(.*?)-->", (ROOT / "docs/limits.md").read_text()))
+    check(exempt <= listed, f"docs/limits.md has no row with <!--exempt:NAME--> for {sorted(exempt - listed)}")
+    check(listed <= exempt, f"docs/limits.md names {sorted(listed - exempt)}, which exemptions.c does not have")
 
 
 def check_configurations(work: Path) -> None:
@@ -206,6 +215,7 @@ def main() -> int:
         check_references(page)
     check_comments()
     check_chart()
+    check_exemptions()
     check_tree()
     check_source_names()
     check_maps()
