@@ -1,5 +1,5 @@
 #include "jetstream/assignments/group_builder.h"
-#include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/clustered/clustered_sweep.h"
 #include "jetstream/node/replica/replica.h"
 
 #include "base/sync_exemption.h"
@@ -65,7 +65,9 @@ static void want_again(struct js_clustered *c, const struct asset_stream *s)
         if (k->now != NULL && k->stopped == NULL && js_clustered_runs_here(c, &k->now->group))
             ok = js_clustered_want(c, &m, true);
     }
-    if (!ok)
+    if (ok)
+        js_clustered_sweep(c, s);
+    else
         js_clustered_lost_goal(c);
 }
 

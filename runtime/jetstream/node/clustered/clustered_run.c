@@ -1,5 +1,6 @@
 #include "jetstream/assignments/group_builder.h"
 #include "jetstream/node/backup/backup.h"
+#include "jetstream/node/clustered/clustered_sweep.h"
 #include "jetstream/node/waiter.h"
 #include "jetstream/stream/policy.h"
 
@@ -345,8 +346,10 @@ void js_clustered_account(struct js_node *n, struct js_account *a)
     /* Requests to a leader see its proposals, too. */
     if (c->lead != NULL && shown != NULL && !meta_view_rebuild(shown, js_clustered_table(c)))
         js_clustered_out_of_memory(c);
-    for (size_t i = 0; streams != NULL && i < streams->count; i++)
+    for (size_t i = 0; streams != NULL && i < streams->count; i++) {
         js_clustered_run_with_consumers(c, streams->items[i].value);
+        js_clustered_sweep(c, streams->items[i].value);
+    }
 }
 
 void js_clustered_delete_consumer(struct js_clustered *c, slice account, slice stream, slice consumer,

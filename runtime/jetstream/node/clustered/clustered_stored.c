@@ -2,7 +2,7 @@
 #include "base/sync_exemption.h"
 #include "jetstream/assignments/group_builder.h"
 #include "jetstream/node/backup/backup.h"
-#include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/clustered/clustered_sweep.h"
 
 #define AGAIN (250 * NS_PER_MS)
 
@@ -362,6 +362,8 @@ static void step(void *ctx)
         if (was_replaced)
             js_clustered_run_replicas_again(c); /* Their assignments are no longer incomplete. */
         js_holder_report(c);
+        for (struct meta_walk w = {.table = c->table}; meta_walk_next(&w);)
+            js_clustered_sweep(c, w.stream);
     }
     bool waits = js_adopt_step(c, d->current && reported) || !d->current;
     if (!waits || l->now - c->node->began >= JS_EARLY_NS) {

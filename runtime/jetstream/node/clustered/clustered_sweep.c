@@ -1,0 +1,49 @@
+#include "jetstream/node/clustered/clustered_sweep.h"
+
+#include "jetstream/assignments/group_builder.h"
+#include "jetstream/node/backup/backup.h"
+
+/* [stream's loop] `text` has the names of the assigned consumers, each after its length. */
+static void sweep_if_complete(struct hosted_stream *h, const struct js_args *args)
+{
+    bool complete = hosted_stream_is_open(h) && h->replica == NULL;
+    for (struct byte_reader r = byte_reader_of(args->text); complete && reader_left(&r) > 0;)
+        complete = stream_consumer_find(h->engine, take_bytes(&r, take_uv(&r))) != NULL;
+    if (!complete)
+        return;
+    stream_check_interest(h->engine);
+    hosted_stream_wake(h);
+}
+
+/* Returns whether the table has all the stream's consumers, and each has got its present configuration. */
+static bool knows_all_consumers(const struct js_clustered *c, const struct asset_stream *s)
+{
+    return js_stored_is_current(c) && !c->staging && !c->failed && c->rebuilt == NULL &&
+           js_adopt_is_complete(c) && !js_restore_is_running(c->node, s->account, s->name) &&
+           !js_stored_has_mark(c, s->now, MARK_CONSUMERS);
+}
+
+void js_clustered_sweep(const struct js_clustered *c, const struct asset_stream *s)
+{
+    JS_ASSERT_API_LOOP(c->node);
+    struct hosted_stream *h = js_node_hosted(c->node, s->account, s->name);
+    if (h == NULL || s->now == NULL || s->stopped != NULL || s->now->config.retention == RETENTION_LIMITS ||
+        group_has_log(&s->now->group) || s->now->group.has_desired || !knows_all_consumers(c, s))
+        return;
+    struct byte_buf names = {0};
+    bool supported = true;
+    for (size_t i = 0; i < s->consumers.count; i++) {
+        const struct asset_consumer *k = s->consumers.items[i].value;
+        supported &= k->stopped == NULL;
+        buf_uv(&names, s->consumers.items[i].name.len);
+        buf_slice(&names, s->consumers.items[i].name);
+    }
+    if (names.failed)
+        log_err(c->node->options.log, "out of memory: stream '%.*s > %.*s' may keep acknowledged messages",
+                LOG_SLICE(s->account), LOG_SLICE(s->name));
+    else if (supported &&
+             names.len > 0) /* Without consumers there is no ack, but perhaps a restored backlog. */
+        (void)js_call_stream(h->shard, h, sweep_if_complete,
+                             (struct js_args){.text = buf_view(&names), .in_order = true});
+    buf_free(&names);
+}
