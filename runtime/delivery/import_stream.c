@@ -7,6 +7,7 @@
 #include "delivery/msg_trace.h"
 #include "delivery/targets.h"
 #include "interest/transform.h"
+#include <errno.h>
 #include <midge/subject.h>
 #include <stdlib.h>
 
@@ -252,17 +253,18 @@ static bool put_overlap(slice a, slice b, struct codec_out *out)
     }
 }
 
-/* What the exporter calls the part of the import that the subscription asks for; false: it asks for none. */
-static bool put_exporter_subject(const struct stream_import *im, slice asked, struct codec_out *out)
+/* Writes the exporter's subject for the part of the import that the subscription asks for. Returns 1, 0 if it
+ * asks for none, or -ENOMEM. */
+static int put_exporter_subject(const struct stream_import *im, slice asked, struct codec_out *out)
 {
     struct codec_out overlap = {.grow = delivery_text_grow};
-    bool some = put_overlap(asked, im->local, &overlap) && codec_out_ok(&overlap);
-    if (some && im->transform != NULL)
+    bool some = put_overlap(asked, im->local, &overlap), had_memory = !some || codec_out_ok(&overlap);
+    if (some && had_memory && im->transform != NULL)
         some = transform_undo(im->transform, codec_out_slice(&overlap), out);
-    else if (some)
+    else if (some && had_memory)
         codec_out_put(out, im->same ? codec_out_slice(&overlap) : im->subject);
     free(overlap.ptr);
-    return some;
+    return had_memory && codec_out_ok(out) ? some : -ENOMEM;
 }
 
 /* ---- following ---- */
@@ -340,8 +342,8 @@ static bool follow_one(struct shadows *t, struct account *a, struct stream_impor
                        struct epoch_reader *r)
 {
     struct codec_out subject = {.grow = delivery_text_grow};
-    bool ok = keep_shadow(t, im, s) || !put_exporter_subject(im, sub_subject(s), &subject) ||
-              (codec_out_ok(&subject) && add_shadow(t, a, im, s, codec_out_slice(&subject), r));
+    int needed = keep_shadow(t, im, s) ? 0 : put_exporter_subject(im, sub_subject(s), &subject);
+    bool ok = needed == 0 || (needed > 0 && add_shadow(t, a, im, s, codec_out_slice(&subject), r));
     free(subject.ptr);
     return ok;
 }

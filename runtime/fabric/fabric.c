@@ -350,10 +350,7 @@ static void remote_changed_for_gateways(void *ctx, struct epoch_reader *caller, 
 
 static void watch(struct account_link *link)
 {
-    struct fabric *f = link->fabric;
     struct sublist *sl = link->account->sublist;
-    link->leafs = f->leafs == NULL ? NULL : leaf_account_new(f->options.params.env);
-    link->gateways = f->gateways == NULL ? NULL : gateway_account_new(f->options.params.env);
     sublist_set_edge(sl, interest_changed, link, true); /* a reload may have brought some with the account */
     sublist_set_prefetch(sl, prefetch_adverts);
     if (link->leafs != NULL)
@@ -363,14 +360,38 @@ static void watch(struct account_link *link)
     link->gateways_know = true;
 }
 
-/* The first leaf nodes have come later than the account. */
-static void watch_for_leafs(struct account_link *link)
+/* Changes nothing and returns false on allocation failure. The caller holds the fabric's lock. */
+static bool add_account(struct fabric *f, struct account *a)
+{
+    struct account_link *link = malloc(sizeof *link);
+    struct leaf_account *leafs = f->leafs == NULL ? NULL : leaf_account_new(f->options.params.env);
+    struct gateway_account *gateways =
+        f->gateways == NULL ? NULL : gateway_account_new(f->options.params.env);
+    if (link == NULL || (f->leafs != NULL && leafs == NULL) || (f->gateways != NULL && gateways == NULL)) {
+        gateway_account_free(gateways);
+        leaf_account_free(leafs);
+        free(link);
+        return false;
+    }
+    *link = (struct account_link){
+        .next = f->links, .fabric = f, .account = account_ref(a), .leafs = leafs, .gateways = gateways};
+    atomic_init(&link->dedicated, pool_is_dedicated(f, a->name));
+    atomic_init(&link->slot, pool_slot(f, a->name));
+    f->links = link;
+    atomic_store(&a->link, link);
+    watch(link);
+    return true;
+}
+
+/* Serves an account that is older than the first leaf nodes. Returns false on allocation failure. */
+static bool watch_for_leafs(struct account_link *link)
 {
     if (link->fabric->leafs == NULL || link->leafs != NULL)
-        return;
+        return true;
     link->leafs = leaf_account_new(link->fabric->options.params.env);
     if (link->leafs != NULL)
         sublist_set_remote(link->account->sublist, remote_changed);
+    return link->leafs != NULL;
 }
 
 struct account_link *fabric_account(struct fabric *f, const struct account *a)
@@ -407,18 +428,7 @@ bool fabric_accounts_changed(struct fabric *f)
     for (size_t i = 0; accounts_at(t, i) != NULL; i++) {
         struct account *a = accounts_at(t, i);
         struct account_link *link = atomic_load(&a->link);
-        if (link != NULL)
-            watch_for_leafs(link);
-        if (link != NULL || (link = malloc(sizeof *link)) == NULL) {
-            ok &= link != NULL;
-            continue;
-        }
-        *link = (struct account_link){.next = f->links, .fabric = f, .account = account_ref(a)};
-        atomic_init(&link->dedicated, pool_is_dedicated(f, a->name));
-        atomic_init(&link->slot, pool_slot(f, a->name));
-        f->links = link;
-        atomic_store(&a->link, link);
-        watch(link);
+        ok &= link != NULL ? watch_for_leafs(link) : add_account(f, a);
     }
     bool routes = atomic_load(&f->routes) != NULL;
     pthread_mutex_unlock(&f->lock);

@@ -14,7 +14,7 @@
 enum kind { ROUTE, GATEWAY, LEAF };
 enum operation { SUBSCRIBE, RECONNECT, ADD_ACCOUNT };
 enum outcome { DELIVERED = 10, LOST, PAST_THE_END };
-enum { LONG_SUBJECT = 600, SUBJECTS = 3 };
+enum { LONG_SUBJECT = 600, SUBJECTS = 4 };
 
 struct pair {
     enum kind kind;
@@ -40,16 +40,18 @@ static const char *config_of(enum kind kind, unsigned n, bool has_account)
     static char text[512];
     snprintf(text, sizeof text,
              "server_name: s%u\nlisten: \"10.0.0.%u:4222\"\n%s\n%s\naccounts { B { users: [{user: b, "
-             "password: p}] } %s }",
+             "password: p}], exports: [{stream: \"shared.*\"}] } %s }",
              n + 1, n + 1, n < 2 ? links[kind][n] : "", kind != LEAF ? leaf_links[n] : "",
-             has_account ? ", A { users: [{user: a, password: p}] }" : "");
+             has_account ? ", A { users: [{user: a, password: p}], imports: [{stream: {account: B, subject: "
+                           "\"shared.*\"}}] }"
+                         : "");
     return text;
 }
 
-static struct sim_client *log_in(struct sim_server *s)
+static struct sim_client *log_in(struct sim_server *s, char user)
 {
     struct sim_client *c = sim_client_new(s, false);
-    sim_client_send(c, "CONNECT {\"verbose\":false,\"user\":\"a\",\"pass\":\"p\"}\r\n");
+    sim_client_send(c, "CONNECT {\"verbose\":false,\"user\":\"%c\",\"pass\":\"p\"}\r\n", user);
     sim_client_sync(c);
     return c;
 }
@@ -62,6 +64,7 @@ static void subscribe(struct pair *p)
             continue;
         sim_client_send(p->subscribers[i], "SUB %u.plain 1\r\nSUB %u.queue q 2\r\nSUB %u.%0*d 3\r\n", i, i, i,
                         LONG_SUBJECT, 0);
+        sim_client_send(p->subscribers[i], "SUB shared.%u 4\r\n", i);
         if (!sim_client_settle(p->subscribers[i], &text) || strstr(text, "-ERR") != NULL)
             p->subscribers[i] = NULL;
     }
@@ -73,7 +76,8 @@ static bool delivers_to(const struct pair *p, unsigned i)
     const char *text;
     if (p->subscribers[i] == NULL || !sim_client_settle(p->subscribers[i], &text))
         return true; /* The client knows of its failure. */
-    struct sim_client *publisher = log_in(p->servers[1 - i]);
+    struct sim_client *publisher = log_in(p->servers[1 - i], 'a');
+    sim_client_send(log_in(p->servers[i], 'b'), "PUB shared.%u 0\r\n\r\n", i);
     sim_client_send(publisher, "PUB %u.plain 0\r\n\r\nPUB %u.queue 0\r\n\r\nPUB %u.%0*d 0\r\n\r\n", i, i, i,
                     LONG_SUBJECT, 0);
     sim_server_run(p->servers[0], SECOND / 10);
@@ -111,7 +115,7 @@ static void sweep(enum kind kind, bool has_leaf, enum operation operation)
     p.servers[1] = has_leaf ? sim_server_beside(p.second, 1, config_of(kind, 2, true)) : p.second;
     sim_server_run(p.servers[0], 5 * SECOND);
     for (unsigned i = operation == ADD_ACCOUNT; i < 2; i++)
-        p.subscribers[i] = log_in(p.servers[i]);
+        p.subscribers[i] = log_in(p.servers[i], 'a');
     if (operation != SUBSCRIBE)
         subscribe(&p);
     unsigned delivered = 0, lost = 0;

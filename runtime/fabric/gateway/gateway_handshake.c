@@ -195,10 +195,14 @@ static void announce_discovered(struct gateway *g, const struct codec_info *info
                                       .gateway_cmd = GATEWAY_GOSSIP};
     struct codec_out out = {.grow = delivery_text_grow};
     codec_info_write(&out, &gossip, CODEC_INFO_NO_SPACE);
-    for (size_t i = 0; codec_out_ok(&out) && set != NULL && i < set->count; i++) {
+    for (size_t i = 0; set != NULL && i < set->count; i++) {
         struct gateway *peer = set->gateways[i];
-        if (!gateway_outbound(peer) && strcmp(peer->name, g->name) != 0)
+        if (gateway_outbound(peer) || strcmp(peer->name, g->name) == 0)
+            continue;
+        if (codec_out_ok(&out))
             outbox_append(&peer->link.conn.out, codec_out_slice(&out), &g->link.conn.loop->touched);
+        else /* The greeting of its next connection names the cluster. */
+            link_no_memory(&peer->link, &g->link.conn.loop->touched);
     }
     free(out.ptr);
 }

@@ -107,14 +107,17 @@ static void subscribe_answers(struct gateways *gs, struct account_link *at, stru
         return;
     struct sub *sub = sub_new(SLICE_LIT(MAPPED_REPLY_PREFIX ">"), SLICE_EMPTY, SLICE_EMPTY,
                               (struct sub_target *)&gs->answers);
-    if (sub == NULL)
-        return;
-    delivery_set_kind(sub, DELIVERY_ROUTE);
-    sub->flags |= SUB_REMOTE;
-    if (sublist_insert(at->account->sublist, r, sub) < 0)
-        sub_free(sub);
-    else
-        at->gateways->answers = true;
+    if (sub != NULL) {
+        delivery_set_kind(sub, DELIVERY_ROUTE);
+        sub->flags |= SUB_REMOTE;
+        at->gateways->answers = sublist_insert(at->account->sublist, r, sub) >= 0;
+        if (!at->gateways->answers)
+            sub_free(sub);
+    }
+    if (!at->gateways->answers)
+        log_err(gs->options.params.log,
+                "out of memory: account '%.*s' cannot reply to other clusters until the next reload",
+                LOG_SLICE(at->account->name));
 }
 
 static void take_accounts(struct net_loop *l, void *ctx)
