@@ -8,6 +8,10 @@
 /* The probe ends before the first ack, because a Go server keeps messages for it. */
 #define PROBE_INACTIVE INT64_C(500000000)
 
+/* The metadata of the real consumer repeats its start sequence under this key, unless the mirror or source
+ * has that message already and reads it again as a check. */
+#define UNREAD_FROM_KEY "_nats.unread_from"
+
 static inline bool consumer_is_probe(const struct consumer_config *c)
 {
     return c->direct && !c->sourcing && c->has_opt_start_time && c->inactive_threshold == PROBE_INACTIVE;

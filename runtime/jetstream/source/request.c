@@ -6,6 +6,7 @@
 #include "jetstream/config/probe.h"
 #include "store/format/hash.h"
 
+#include <inttypes.h>
 #include <midge/headers.h>
 #include <midge/subject.h>
 #include <stdio.h>
@@ -121,7 +122,8 @@ static size_t origin_metadata(const struct upstream *in, struct codec_json_pair 
 static bool write_request(struct upstream *in, struct codec_out *out, slice *filter)
 {
     const struct stream_source *o = in->config;
-    struct codec_json_pair pairs[METADATA_MAX];
+    struct codec_json_pair pairs[METADATA_MAX + 1];
+    char start[24];
     slice *several = calloc(o->subject_transforms.count + 1, sizeof *several);
     if (several == NULL)
         return false;
@@ -138,6 +140,10 @@ static bool write_request(struct upstream *in, struct codec_out *out, slice *fil
                                     in->check.step == CHECK_PROBE ? PROBE_INACTIVE : INACTIVE,
                                 .metadata = {pairs, origin_metadata(in, pairs)}};
     choose_start(in, &c);
+    if (c.opt_start_seq > in->seq) {
+        snprintf(start, sizeof start, "%" PRIu64, c.opt_start_seq);
+        pairs[c.metadata.count++] = (struct codec_json_pair){SLICE_LIT(UNREAD_FROM_KEY), slice_str(start)};
+    }
     choose_filters(o, &c, several);
     *filter = c.filter_subject; /* of the configuration's memory */
     struct codec_json_writer w = codec_json_writer_on(out);

@@ -2,7 +2,11 @@
  * (docs/spec/jetstream-semantics.md 12). */
 #include "jetstream/stream/stream_private.h"
 
+#include "jetstream/config/metadata.h"
 #include "jetstream/config/probe.h"
+
+#include <inttypes.h>
+#include <stdio.h>
 
 #define SWEEP_STEP   256               /* messages that one turn looks at */
 #define SETTLE_STEP  4096              /* acknowledged ones that one turn looks at */
@@ -46,6 +50,15 @@ static bool began_after(const struct stream_consumer *m, uint64_t seq)
            seq <= s->skipped_through && s->filters == m->filter_digest && !m->ops->needs(m->consumer, seq);
 }
 
+static bool may_read_again(const struct consumer_config *c, uint64_t seq)
+{
+    char text[24];
+    if (!c->sourcing || c->opt_start_seq != seq)
+        return false;
+    snprintf(text, sizeof text, "%" PRIu64, seq);
+    return !slice_eq_str(js_metadata_get(&c->metadata, UNREAD_FROM_KEY), text);
+}
+
 static bool does_not_need(void *ctx, void *who)
 {
     struct need *n = ctx;
@@ -55,7 +68,7 @@ static bool does_not_need(void *ctx, void *who)
     if (!n->consumed && began_after(m, n->seq))
         return true;
     n->matched = true;
-    n->reread |= m->config->sourcing && m->config->opt_start_seq == n->seq;
+    n->reread |= may_read_again(m->config, n->seq);
     n->matched_worker |= !consumer_is_copier(m->config);
     if (n->holder != NULL && n->holder->overrules(n->holder, m->config->durable_name, n->seq))
         return true;
