@@ -176,6 +176,9 @@ static const struct exemption exemptions[] = {
      {"^update <S> .*'interest'(.|\n)*(delete [MG]|'mirror':null|'sources':\\[])"}},
     {"abandoned-consumer-expires-later", ALLOWED, "^[ST] state: /message", "^event .*\\[same last sequence]",
      {"(^delete [MG]|'mirror':null|'sources':\\[]).*\n([^t].*\n)*update <S> .*'interest'.*\n([^t].*\n)*event "}},
+    /* So long a full stream refuses a message that only this consumer wants. */
+    {"abandoned-consumer-expires-later", ALLOWED, "^[ST] reply: .*10077", "^publish",
+     {"<S> .*'discard':'new'", "^update <S> .*'interest'.*\n([^t].*\n)*(delete [MG]|.*'mirror':null|.*'sources':\\[]).*\n([^t].*\n)*event "}},
     /* So long it also counts against the limit for a client's sourcing consumers. */
     {"abandoned-consumer-expires-later", ALLOWED, " reply: [^}]*10026", "^consumer.*'sourcing':true", {COPIED, EVENT}},
     /* The replay of its creation resets a consumer for sourcing, which repeats what is not acknowledged. */
