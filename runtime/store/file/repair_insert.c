@@ -228,6 +228,10 @@ static bool count_batch(struct block *b, const struct batch *batch)
         const struct store_msg *m = &batch->msgs[i];
         bool counted = block_is_live(b, m->seq);
         ok = fs->subjects == NULL || note_subject(fs->subjects, m, counted);
+        if (m->seq == fs->last) { /* The store may have skipped to this sequence without its time. */
+            fs->last_ts = m->ts;
+            fs->last_ts_set = true;
+        }
         if (counted)
             continue;
         int64_t ttl = fs->limits.allow_ttl ? msg_ttl(m->hdr) : 0;
