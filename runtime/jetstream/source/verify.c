@@ -347,8 +347,11 @@ void upstream_diverged(struct upstream *in, const char *why, int64_t now)
 
 void upstream_accept_origin(struct upstream *in)
 {
-    if (!slice_eq(codec_out_slice(&in->offered), known_identity(in)))
+    if (!slice_eq(codec_out_slice(&in->offered), known_identity(in))) {
         former_record(in, known_identity(in));
+        in->allowed_pause =
+            0; /* The end of the earlier origin explains the silence, and not a narrow link. */
+    }
     in->check.step = CHECK_DONE;
     in->unrecorded = true;
     in->identity.len = 0;
