@@ -36,7 +36,8 @@ const asked = (name, kind, stream, middle) =>
     `{"stream_name":"O","config":{"name":"${name}",${middle[0]}"ack_policy":"none","ack_wait":79200000000000,` +
     `"max_deliver":1,${middle[1] ?? ''}"replay_policy":"instant","flow_control":true,"deliver_subject":"back.` +
     `${kind === 'src' ? 'S' : 'M'}.x","idle_heartbeat":1000000000,"inactive_threshold":10000000000,"num_replicas":0,` +
-    `"direct":true,"sourcing":true,"metadata":{"_nats.${kind}.acc":"$G","_nats.${kind}.stream":"${stream}"}},"action":""}`;
+    `"direct":true,"sourcing":true,"metadata":{"_nats.${kind}.acc":"$G","_nats.${kind}.stream":"${stream}"` +
+    `${middle[2] ?? ''}}},"action":""}`;
 
 const LEVEL_4 = 'Nats-Required-Api-Level: 4';
 const LEVEL_5 = 'Nats-Required-Api-Level: 5, Nats-Stream-Identity: ';
@@ -91,6 +92,7 @@ const tests = {
                 asked('JS_MIRROR_QDuvFS12', 'mirror', 'N', [
                     '"deliver_policy":"by_start_sequence","opt_start_seq":5,',
                     '"filter_subject":"f.\\u003e",',
+                    nc.info.go === 'midge' ? ',"_nats.unread_from":"5"' : '',
                 ]),
             ],
             [
