@@ -22,7 +22,7 @@
  *   clustered_backup.c    consumers for a backup    clustered_deleted.c    tombstones
  *   clustered_system.c    requests of operators     clustered_adopt.c      adoption
  *   clustered_handover.c  a change of leader        clustered_leaving.c    a server that leaves
- *   clustered_holder.c    copies on other volumes
+ *   clustered_holder.c    copies on other volumes   clustered_sweep.c      retention after a start
  *
  * Owner thread: the API loop, unless a comment names another. */
 #ifndef JETSTREAM_NODE_CLUSTERED_H
