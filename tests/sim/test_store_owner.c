@@ -2,6 +2,7 @@
  * times are virtual. */
 #include "sim/operator_rig.h"
 #include "sim/sim_disk.h"
+#include "sim/volume_snapshot.h"
 #include "unit.h"
 
 #define INFO       "$JS.API.STREAM.INFO.S"
@@ -645,7 +646,52 @@ static void a_stream_that_is_replaced_is_set_aside_with_its_consumer(void)
     rig_close(&o.rig);
 }
 
+static void add_consumer(const char *name)
+{
+    char subject[64], body[160];
+    snprintf(subject, sizeof subject, "$JS.API.CONSUMER.CREATE.S.%s", name);
+    snprintf(body, sizeof body,
+             "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"%s\",\"filter_subject\":\"s.%s\"}}", name,
+             name);
+    demand(0, subject, body, "\"created\"");
+}
+
+static void restart(unsigned server)
+{
+    operator_end(&o, server, SIM_END_STOP);
+    start(server);
+    rig_run(&o.rig, 30 * RIG_SECOND);
+}
+
+/* The cluster loses the consumer's assignment, because all Raft files go back to an earlier moment. */
+static void a_consumer_that_is_set_aside_keeps_its_backlog(void)
+{
+    unsigned order[RIG_SERVERS_MAX];
+    open_rig(NULL);
+    start_all();
+    demand(0, "$JS.API.STREAM.CREATE.S", "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"retention\":\"interest\"}",
+           "\"state\"");
+    add_consumer("other");
+    rig_replicas(&o.rig, 0, order);
+    stop_all(SIM_END_STOP);
+    for (unsigned i = 0; i < OPERATOR_SERVERS; i++)
+        volume_snapshot_take(o.rig.servers[i]);
+    start_all();
+    add_consumer("c");
+    demand(0, "s.c", FIRST_MSG, "\"seq\":1");
+    stop_all(SIM_END_STOP);
+    CU_ASSERT_EQUAL(files_remove_tree(operator_disk(&o, order[0]), OPERATOR_DIR "/SYS"), STORE_OK);
+    for (unsigned i = 1; i < OPERATOR_SERVERS; i++)
+        volume_snapshot_restore(o.rig.servers[(order[0] + i) % OPERATOR_SERVERS]);
+    start_all();
+    restart(order[0]);
+    CU_ASSERT(operator_disk_has(&o, order[0], OPERATOR_DIR "/A/set-aside", "\"durable_name\":\"c\""));
+    demand(0, INFO, "", "\"messages\":1,");
+    rig_close(&o.rig);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_consumer_that_is_set_aside_keeps_its_backlog),
     UNIT_TEST(a_refusal_names_both_values_and_the_command),
     UNIT_TEST(the_files_stand_in_for_a_missing_record),
     UNIT_TEST(a_start_that_loses_nothing_is_not_refused),

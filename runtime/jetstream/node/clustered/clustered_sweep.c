@@ -1,6 +1,7 @@
 #include "jetstream/node/clustered/clustered_sweep.h"
 
 #include "jetstream/assignments/group_builder.h"
+#include "jetstream/directory/set_aside.h"
 #include "jetstream/node/backup/backup.h"
 
 /* [stream's loop] `text` has the names of the assigned consumers, each after its length. */
@@ -15,12 +16,29 @@ static void sweep_if_complete(struct hosted_stream *h, const struct js_args *arg
     hosted_stream_wake(h);
 }
 
+/* An operator may restore a consumer that is set aside, which then needs its backlog. */
+static bool may_have_consumer_aside(const struct store_root *root, const struct asset_stream *s)
+{
+    char dir[DISK_PATH_MAX];
+    struct set_aside_list list;
+    if (root_path(root, dir, "%.*s/set-aside", ROOT_TEXT(s->account)) && root_lacks(root, dir))
+        return false;
+    bool may = set_aside_list(root, &list) != STORE_OK;
+    for (size_t i = 0; i < list.count; i++) {
+        const struct set_aside_item *item = &list.items[i];
+        may |=
+            item->consumer.len > 0 && slice_eq(item->account, s->account) && slice_eq(item->stream, s->name);
+    }
+    set_aside_list_free(&list);
+    return may;
+}
+
 /* Returns whether the table has all the stream's consumers, and each has got its present configuration. */
 static bool knows_all_consumers(const struct js_clustered *c, const struct asset_stream *s)
 {
     return js_stored_is_current(c) && !c->staging && !c->failed && c->rebuilt == NULL &&
            js_adopt_is_complete(c) && !js_restore_is_running(c->node, s->account, s->name) &&
-           !js_stored_has_mark(c, s->now, MARK_CONSUMERS);
+           !js_stored_has_mark(c, s->now, MARK_CONSUMERS) && !may_have_consumer_aside(&c->node->root, s);
 }
 
 void js_clustered_sweep(const struct js_clustered *c, const struct asset_stream *s)
