@@ -349,8 +349,8 @@ void upstream_accept_origin(struct upstream *in)
 {
     if (!slice_eq(codec_out_slice(&in->offered), known_identity(in))) {
         former_record(in, known_identity(in));
-        in->allowed_pause =
-            0; /* The end of the earlier origin explains the silence, and not a narrow link. */
+        /* The heartbeats stopped because the earlier origin ended, and not because the link is slow. */
+        in->allowed_pause = 0;
     }
     in->check.step = CHECK_DONE;
     in->unrecorded = true;

@@ -26,8 +26,9 @@ static bool may_have_consumer_aside(const struct store_root *root, const struct 
     bool may = set_aside_list(root, &list) != STORE_OK;
     for (size_t i = 0; i < list.count; i++) {
         const struct set_aside_item *item = &list.items[i];
-        may |=
-            item->consumer.len > 0 && slice_eq(item->account, s->account) && slice_eq(item->stream, s->name);
+        bool unknown = item->reason.len == 0; /* Its note is missing or damaged. */
+        may |= unknown || (item->consumer.len > 0 && slice_eq(item->account, s->account) &&
+                           slice_eq(item->stream, s->name));
     }
     set_aside_list_free(&list);
     return may;
@@ -59,8 +60,7 @@ void js_clustered_sweep(const struct js_clustered *c, const struct asset_stream 
     if (names.failed)
         log_err(c->node->options.log, "out of memory: stream '%.*s > %.*s' may keep acknowledged messages",
                 LOG_SLICE(s->account), LOG_SLICE(s->name));
-    else if (supported &&
-             names.len > 0) /* Without consumers there is no ack, but perhaps a restored backlog. */
+    else if (supported && names.len > 0) /* A restored stream may still wait for its first consumer. */
         (void)js_call_stream(h->shard, h, sweep_if_complete,
                              (struct js_args){.text = buf_view(&names), .in_order = true});
     buf_free(&names);

@@ -176,7 +176,7 @@ static const struct exemption exemptions[] = {
      {"^update <S> .*'interest'(.|\n)*(delete [MG]|'mirror':null|'sources':\\[])"}},
     {"abandoned-consumer-expires-later", ALLOWED, "^[ST] state: /message", "^event .*\\[same last sequence]",
      {"(^delete [MG]|'mirror':null|'sources':\\[]).*\n([^t].*\n)*update <S> .*'interest'.*\n([^t].*\n)*event "}},
-    /* So long a full stream refuses a message that only this consumer wants. */
+    /* Until then, a full stream refuses a message that only this consumer wants. */
     {"abandoned-consumer-expires-later", ALLOWED, "^[ST] reply: .*10077", "^publish",
      {"<S> .*'discard':'new'", "^update <S> .*'interest'.*\n([^t].*\n)*(delete [MG]|.*'mirror':null|.*'sources':\\[]).*\n([^t].*\n)*event "}},
     /* So long it also counts against the limit for a client's sourcing consumers. */
