@@ -5,6 +5,8 @@
 #include "sim/volume_snapshot.h"
 #include "unit.h"
 
+#include <errno.h>
+
 #define INFO       "$JS.API.STREAM.INFO.S"
 #define DELETE     "$JS.API.STREAM.DELETE.S"
 #define FIRST_MSG  "message-1-"
@@ -663,8 +665,9 @@ static void restart(unsigned server)
     rig_run(&o.rig, 30 * RIG_SECOND);
 }
 
-/* The cluster loses the consumer's assignment, because all Raft files go back to an earlier moment. */
-static void a_consumer_that_is_set_aside_keeps_its_backlog(void)
+/* The cluster loses the consumer's assignment, because all Raft files go back to an earlier moment. Returns
+ * the stream's server. All servers are stopped. */
+static unsigned lose_an_assignment(void)
 {
     unsigned order[RIG_SERVERS_MAX];
     open_rig(NULL);
@@ -683,15 +686,53 @@ static void a_consumer_that_is_set_aside_keeps_its_backlog(void)
     CU_ASSERT_EQUAL(files_remove_tree(operator_disk(&o, order[0]), OPERATOR_DIR "/SYS"), STORE_OK);
     for (unsigned i = 1; i < OPERATOR_SERVERS; i++)
         volume_snapshot_restore(o.rig.servers[(order[0] + i) % OPERATOR_SERVERS]);
+    return order[0];
+}
+
+/* The calls of the rule, if any, fail on the stream's server. The consumer's files must end up below `place`.
+ */
+static void check_backlog_stays(struct sim_disk_rule rule, const char *place)
+{
+    unsigned server = lose_an_assignment();
+    if (rule.ops != 0)
+        sim_disk_fail(sim_server_disk(o.rig.servers[server]), rule);
     start_all();
-    restart(order[0]);
-    CU_ASSERT(operator_disk_has(&o, order[0], OPERATOR_DIR "/A/set-aside", "\"durable_name\":\"c\""));
+    restart(server);
+    sim_disk_heal(sim_server_disk(o.rig.servers[server]));
+    CU_ASSERT(operator_disk_has(&o, server, place, "\"durable_name\":\"c\""));
     demand(0, INFO, "", "\"messages\":1,");
     rig_close(&o.rig);
 }
 
+static void a_consumer_that_is_set_aside_keeps_its_backlog(void)
+{
+    check_backlog_stays((struct sim_disk_rule){0}, OPERATOR_DIR "/A/set-aside");
+}
+
+static void a_consumer_with_an_unreadable_note_keeps_its_backlog(void)
+{
+    check_backlog_stays((struct sim_disk_rule){.ops = SIM_OP(SIM_READ), .path = "*/note.json", .error = -EIO},
+                        OPERATOR_DIR "/A/set-aside");
+}
+
+static void a_consumer_that_a_full_disk_renames_keeps_its_backlog(void)
+{
+    check_backlog_stays(
+        (struct sim_disk_rule){.ops = SIM_OP(SIM_MKDIR), .path = "*/set-aside", .error = -ENOSPC},
+        OPERATOR_DIR "/A/streams/S/obs");
+}
+
+static void a_consumer_that_cannot_be_moved_keeps_its_backlog(void)
+{
+    check_backlog_stays((struct sim_disk_rule){.ops = SIM_OP(SIM_RENAME), .path = "*/obs/c*", .error = -EIO},
+                        OPERATOR_DIR "/A/streams/S/obs");
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_consumer_that_is_set_aside_keeps_its_backlog),
+    UNIT_TEST(a_consumer_with_an_unreadable_note_keeps_its_backlog),
+    UNIT_TEST(a_consumer_that_a_full_disk_renames_keeps_its_backlog),
+    UNIT_TEST(a_consumer_that_cannot_be_moved_keeps_its_backlog),
     UNIT_TEST(a_refusal_names_both_values_and_the_command),
     UNIT_TEST(the_files_stand_in_for_a_missing_record),
     UNIT_TEST(a_start_that_loses_nothing_is_not_refused),

@@ -2,7 +2,11 @@
 
 #include "jetstream/assignments/group_builder.h"
 #include "jetstream/directory/set_aside.h"
+#include "jetstream/directory/stored.h"
 #include "jetstream/node/backup/backup.h"
+#include "store/files.h"
+
+#include <stdio.h>
 
 /* [stream's loop] `text` has the names of the assigned consumers, each after its length. */
 static void sweep_if_complete(struct hosted_stream *h, const struct js_args *args)
@@ -34,12 +38,38 @@ static bool may_have_consumer_aside(const struct store_root *root, const struct 
     return may;
 }
 
+/* A full or failing disk leaves a consumer that should be set aside in the stream's directory. */
+static bool may_have_unassigned_consumer(struct stored_account a, const struct asset_stream *s)
+{
+    char dir[DISK_PATH_MAX], meta[DISK_PATH_MAX], stream[JS_NAME_MAX + 1];
+    struct files_list list = {0};
+    snprintf(stream, sizeof stream, "%.*s", ROOT_TEXT(s->name));
+    if (!root_path(a.root, dir, "%.*s/streams/%s/obs", ROOT_TEXT(s->account), stream))
+        return true;
+    enum store_rc rc = files_list_dir(a.root->disk, dir, &list);
+    bool may = rc != STORE_OK && rc != STORE_NOT_FOUND;
+    for (size_t i = 0; i < list.count && !may; i++) {
+        const char *name = list.names[i];
+        if (!list.is_dir[i] || name[0] == '.' || meta_engine_consumer(s, slice_str(name)) != NULL ||
+            ((size_t)snprintf(meta, sizeof meta, "%s/%s/meta.inf", dir, name) < sizeof meta &&
+             root_lacks(a.root, meta)))
+            continue;
+        struct found_consumer *found = stored_read_consumer(a, dir, stream, name);
+        may = found == NULL || !found->config.direct; /* A direct consumer never has an assignment. */
+        stored_free_consumers(found);
+    }
+    files_free_list(&list);
+    return may;
+}
+
 /* Returns whether the table has all the stream's consumers, and each has got its present configuration. */
 static bool knows_all_consumers(const struct js_clustered *c, const struct asset_stream *s)
 {
-    return js_stored_is_current(c) && !c->staging && !c->failed && c->rebuilt == NULL &&
+    struct js_account *a = js_account_find(c->node, s->account);
+    return a != NULL && js_stored_is_current(c) && !c->staging && !c->failed && c->rebuilt == NULL &&
            js_adopt_is_complete(c) && !js_restore_is_running(c->node, s->account, s->name) &&
-           !js_stored_has_mark(c, s->now, MARK_CONSUMERS) && !may_have_consumer_aside(&c->node->root, s);
+           !js_stored_has_mark(c, s->now, MARK_CONSUMERS) && !may_have_consumer_aside(&c->node->root, s) &&
+           !may_have_unassigned_consumer(js_stored(a), s);
 }
 
 void js_clustered_sweep(const struct js_clustered *c, const struct asset_stream *s)
