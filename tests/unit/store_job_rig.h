@@ -123,13 +123,19 @@ static inline void open_with_loop(struct rig *r)
     r->s = fixture_open(&r->o);
 }
 
-/* Opens the store again after its disk was turned off. */
-static inline void recover(struct rig *r)
+/* Frees the store and its storage after the disk was turned off, and turns the disk on. */
+static inline void close_after_crash(struct rig *r)
 {
     (void)store_close(r->s, FIXTURE_NOW);
     storage_port_free(r->f.host.port);
     (void)storage_close(r->f.storage);
     sim_disk_start(r->disk);
+}
+
+/* Opens the store again after its disk was turned off. */
+static inline void recover(struct rig *r)
+{
+    close_after_crash(r);
     open_storage(r);
     r->s = fixture_open(&r->o);
 }

@@ -1,17 +1,29 @@
 /* A bucket is overwritten while jobs compact and compress its blocks and the storage lags behind. The owner
- * waits for none of their fsyncs, and a crash at any step loses no durable value. SEEDS=N runs more seeds. */
+ * waits for none of their fsyncs, and a crash at any step loses no durable value. A start notices if a
+ * swapped block was truncated. SEEDS=N runs more seeds. */
 #include "store_job_rig.h"
 
 #include "base/descriptors.h"
 #include "base/sync_exemption.h"
 #include "sim/sim_seeds.h"
+#include "store/format/record.h"
+#include "store/loss.h"
 #include "store/storage_edit.h"
 
-enum { LOST = 0, KEYS = 40, HOT_KEYS = 3, LIVES = 4, STEPS = 600 };
+enum {
+    LOST = 0,
+    KEYS = 40,
+    HOT_KEYS = 3,
+    LIVES = 4,
+    STEPS = 600,
+    VALUE = 100,
+    RECORD = RECORD_MIN + 1 + VALUE
+};
 
 static struct rig rig;
 static uint8_t key_of[RIG_SEQS];
-static unsigned swaps, waits;
+static unsigned swaps, waits, truncations;
+static unsigned long swapped; /* the number of the latest such block */
 static int64_t now;
 
 static uint64_t below(uint64_t n)
@@ -30,14 +42,17 @@ static void count_call(void *ctx, enum sim_disk_op op, const char *path, uint64_
 {
     (void)ctx;
     (void)bytes;
-    swaps += op == SIM_RENAME && strstr(path, ".new") != NULL;
+    if (op == SIM_RENAME && strstr(path, ".new") != NULL) {
+        swaps++;
+        swapped = strtoul(strrchr(path, '/') + 1, NULL, 10);
+    }
     if (strstr(path, ".key.tmp") == NULL) /* That is a new block, which has outrun the lagging storage. */
         waits += (op == SIM_SYNC || op == SIM_SYNC_DIR) && sync_exemption_current() == SYNC_FOR_REWRITE;
 }
 
 static void put(void)
 {
-    char value[100];
+    char value[VALUE];
     memset(value, 'v', sizeof value);
     uint8_t key = (uint8_t)('A' + below(below(6) == 0 ? KEYS : HOT_KEYS));
     uint64_t seq = fixture_state(rig.s).last + 1;
@@ -110,7 +125,42 @@ static const char *live_and_crash(void)
         return "the owner has waited for a rewrite";
     if (fixture_state(rig.s).last < p.durable_seq)
         return "a durable message is lost";
+    if (store_loss_of(rig.s).of_files)
+        return "a crash is reported as a lost file";
     return has_last_values(p.durable_seq) ? NULL : "a key lacks its last value, or has an older one";
+}
+
+/* Kills the store soon after a swap, and truncates that block between two records, unless it is gone or the
+ * last. */
+static const char *truncate_after_a_swap(void)
+{
+    char path[DISK_PATH_MAX];
+    struct store_progress p;
+    struct disk_file *f;
+    struct disk_stat st;
+    swapped = 0;
+    for (unsigned i = 0; i < STEPS && swapped == 0; i++)
+        step();
+    for (uint64_t i = below(40); i > 0; i--)
+        step();
+    store_progress(rig.s, &p);
+    sim_disk_kill(rig.disk);
+    close_after_crash(&rig);
+    snprintf(path, sizeof path, "/store/S/msgs/%lu.blk", swapped + 1);
+    bool is_full = disk_stat(rig.f.disk, path, &st) == 0;
+    snprintf(path, sizeof path, "/store/S/msgs/%lu.blk", swapped);
+    if (is_full && disk_stat(rig.f.disk, path, &st) == 0 && st.size > 0) {
+        CU_ASSERT_EQUAL_FATAL(disk_open(rig.f.disk, path, DISK_WRITE, &f), 0);
+        CU_ASSERT_EQUAL(disk_truncate(f, below(st.size) / RECORD * RECORD), 0);
+        disk_close(f);
+        truncations++;
+    }
+    open_storage(&rig);
+    rig.s = fixture_open(&rig.o);
+    waits = 0;
+    return store_loss_of(rig.s).span.first != 0 || has_last_values(p.durable_seq)
+               ? NULL
+               : "a truncation is not reported";
 }
 
 static const char *play(uint64_t seed, FILE *log)
@@ -132,6 +182,8 @@ static const char *play(uint64_t seed, FILE *log)
     sim_disk_on_call(rig.disk, count_call, NULL);
     for (int life = 0; life < LIVES && violation == NULL; life++)
         violation = live_and_crash();
+    if (violation == NULL)
+        violation = truncate_after_a_swap();
     stop(&rig);
     return violation;
 }
@@ -139,8 +191,8 @@ static const char *play(uint64_t seed, FILE *log)
 static void swaps_survive_crashes(void)
 {
     CU_ASSERT_EQUAL(sim_seeds_run(100, play), 0);
-    printf("%u blocks were swapped\n", swaps);
-    CU_ASSERT(swaps > 0);
+    printf("%u blocks were swapped, and %u truncated\n", swaps, truncations);
+    CU_ASSERT(swaps > 0 && truncations > 0);
 }
 
 /* Overwrites a key, and then replaces one sector of the new value as a power cut or bit rot would. Returns

@@ -10,12 +10,15 @@
 
 /* ---- the job ---- */
 
-static bool is_intact(struct byte_buf *plain, const struct hash_key *hash)
+/* Also raises *last to the highest sequence of a record. */
+static bool is_intact(struct byte_buf *plain, const struct hash_key *hash, uint64_t *last)
 {
     struct record r;
     size_t at = 0;
-    while (at < plain->len && record_decode(plain->ptr + at, plain->len - at, hash, &r) == RECORD_GOOD)
+    while (at < plain->len && record_decode(plain->ptr + at, plain->len - at, hash, &r) == RECORD_GOOD) {
+        *last = r.seq > *last ? r.seq : *last;
         at += r.size;
+    }
     return at > 0 && at == plain->len;
 }
 
@@ -23,7 +26,7 @@ enum store_rc block_job_read(struct block_job *j, struct byte_buf *plain)
 {
     enum store_rc rc = block_file_plain(&j->file, plain);
     j->learned.raw = plain->len;
-    return rc == STORE_OK && !is_intact(plain, &j->learned.hash) ? STORE_CORRUPT : rc;
+    return rc == STORE_OK && !is_intact(plain, &j->learned.hash, &j->last) ? STORE_CORRUPT : rc;
 }
 
 void block_job_stage(struct block_job *j, slice content)
@@ -215,7 +218,7 @@ static bool is_replaceable(const struct block_job *j)
     const struct block *b = j->block;
     return j->is_staged && fs->unlink_count + fs->commit.unlink_count == 0 && fs->failed == STORE_OK &&
            removals_are_synced(j) && !fs->upkeep.out && b->durable == b->raw && !b->in_journal &&
-           !b->needs_sync && !b->new_name && !block_awaits_erase(b) && inventory_has_released(b) &&
+           !b->needs_sync && !b->new_name && !block_awaits_erase(b) && inventory_has_released(b, j->last) &&
            !(fs->commit.out && fs->commit.block == b);
 }
 
@@ -241,6 +244,13 @@ static void job_end(struct block_job *j)
         job_free(j);
 }
 
+/* Lowers the inventory's claim, but not while a crash could bring the block's later messages back. */
+static void announce_swap(const struct block_job *j)
+{
+    j->block->shrinks = removals_are_synced(j);
+    j->block->staged_last = j->last;
+}
+
 /* Submits what block_job_can_swap still lacks. A failure may reload the store, which clears j->block. */
 static enum store_rc settle(struct block_job *j)
 {
@@ -250,7 +260,7 @@ static enum store_rc settle(struct block_job *j)
         return rc;
     if (j->mark == UINT64_MAX)
         j->mark = fs->written;
-    j->block->shrinks = true;
+    announce_swap(j);
     if (j->ops->kind == BLOCK_JOB_COMPACT)
         fs_drop_index(fs);
     if (block_job_can_swap(j))
@@ -260,7 +270,8 @@ static enum store_rc settle(struct block_job *j)
         rc = fs_commit(&fs->base);
     if (rc != STORE_OK || j->block == NULL || fs->upkeep.out || fs->commit.block == j->block)
         return rc;
-    rc = inventory_release(fs);
+    announce_swap(j); /* The commit may have found nothing to sync. */
+    rc = fs->unlink_count == 0 ? inventory_release(fs) : STORE_OK; /* Those unlinks come first. */
     if (rc != STORE_OK || fs->upkeep.out)
         return rc;
     if (!is_replaceable(j) || block_job_can_swap(j))
@@ -268,6 +279,19 @@ static enum store_rc settle(struct block_job *j)
     upkeep_stage_key(j->block, slice_make(j->new_key_file, j->new_key_size));
     j->key_is_staged = true; /* A failure reloads the store. */
     return STORE_OK;
+}
+
+/* Lets the inventory claim the size of a block again whose job has ended without replacing it. */
+static void restore_claims(struct file_store *fs)
+{
+    for (size_t i = 0; i < fs->block_count; i++) {
+        struct block *b = fs->blocks[i];
+        bool has_job = false;
+        for (size_t kind = 0; b->shrinks && kind < BLOCK_JOB_KINDS; kind++)
+            has_job |= fs->jobs[kind] != NULL && fs->jobs[kind]->block == b;
+        fs->inventory.due |= b->shrinks && !has_job;
+        b->shrinks = has_job;
+    }
 }
 
 void block_jobs_wake(struct file_store *fs)
@@ -297,7 +321,10 @@ enum store_rc block_job_continue(struct file_store *fs, enum block_job_kind kind
     }
     if (rc == STORE_OK && j->block != NULL)
         rc = j->ops->apply(j);
+    bool was_staged = j->is_staged;
     job_end(j);
+    if (was_staged)
+        restore_claims(fs);
     return rc;
 }
 

@@ -59,6 +59,7 @@ struct block_job {
     enum store_rc rc;
     struct disk_file *staged;
     bool is_staged;       /* the new content is durable in that file */
+    uint64_t last;        /* a sequence that a record of the new content reaches */
     struct block learned; /* belongs to no store; has the hash key, and what the job has found out */
 };
 

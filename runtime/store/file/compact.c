@@ -157,6 +157,7 @@ static enum store_rc work(struct block_job *j)
     if (c->second_run) {
         enum store_rc rc = keep_records(&j->learned, buf_view(&c->plain), &c->needed, &c->kept);
         buf_free(&c->plain);
+        j->last = c->kept.last;
         if (rc == STORE_OK && c->kept.seqs.count != j->learned.msgs)
             rc = STORE_CORRUPT;
         if (rc == STORE_OK && gains_enough(&j->learned, &c->kept))

@@ -223,9 +223,10 @@ struct block {
     struct seqset deleted; /* above first, up to last */
     uint64_t ttls;         /* messages with a TTL that were ever put here; an upper bound */
     uint64_t schedules;
-    uint64_t tomb_max;   /* highest tombstone for a sequence below the block's own; 0: none */
-    uint64_t top;        /* highest sequence that any record in the file names, or more; 0: none */
-    uint64_t tomb_bytes; /* of the tombstones that were still needed when maintenance last looked */
+    uint64_t tomb_max;    /* highest tombstone for a sequence below the block's own; 0: none */
+    uint64_t top;         /* highest sequence that any record in the file names, or more; 0: none */
+    uint64_t tomb_bytes;  /* of the tombstones that were still needed when maintenance last looked */
+    uint64_t staged_last; /* with `shrinks`: a sequence that both the old and the new file reach */
     struct seqset
         kept; /* if not empty: the only messages that have a record in the file (after a compaction) */
     bool tombs_known; /* tomb_max and top are right (false: opened from index.db and never read) */
@@ -233,7 +234,7 @@ struct block {
     bool needs_sync;  /* bytes were written that are not synced */
     bool in_journal;  /* the journal may hold bytes of it */
     bool new_name;    /* its folder entry is not synced */
-    bool shrinks;     /* a job is about to replace its file, so the inventory claims no size */
+    bool shrinks;     /* a job is about to replace its file, so the inventory claims only `staged_last` */
     bool unrecorded;  /* no record tells of some of its removals, so only the unlink does */
     bool read_self;   /* fetching it has failed: the next to ask reads it, and finds out why */
     bool damaged;    /* some of its records are: what is lost was reported, and it is not rewritten unasked */

@@ -6,8 +6,22 @@
 #include <assert.h>
 
 #define APPENDED_MIN 4000u /* bytes of later frames that any file may have before it is replaced */
+/* The listed size of a full block that a job replaces. Both files are larger, so a start reads the block, and
+ * verifies that it reaches the listed last sequence. */
+#define SIZE_DURING_SWAP 1u
 
 /* ---- what can be claimed ---- */
+
+static bool is_for_swap(const struct listed_block *e)
+{
+    return e->sealed && e->size == SIZE_DURING_SWAP;
+}
+
+/* Returns true if the claim holds for any file that reaches that sequence. */
+static bool survives_swap(const struct listed_block *e, uint64_t last)
+{
+    return e == NULL || e->size == 0 || (is_for_swap(e) && e->last <= last);
+}
 
 /* With a sync interval the upkeep clears needs_sync when it submits the fsync, so its job must not be out. */
 static bool bytes_are_durable(const struct block *b)
@@ -31,20 +45,47 @@ static struct listed_block describe(const struct block *b, const struct listed_b
         e.size = v->direct_at + 1;
     if (old != NULL && old->sealed && e.size == old->size)
         e.first = old->first; /* Removals from a block are not worth a record. */
-    e.size = b->shrinks ? 0 : e.size;
+    if (b->shrinks) {
+        e.size = e.sealed && e.size > 0 ? SIZE_DURING_SWAP : 0;
+        e.last = b->staged_last < e.last ? b->staged_last : e.last;
+    }
     return e;
 }
 
-static bool list_blocks(const struct file_store *fs, const struct block *named, struct block_list *out)
+/* Collects the numbers of the block files whose unlink no job has taken yet. Returns false on allocation
+ * failure. */
+static bool find_awaiting_unlink(const struct file_store *fs, struct seqset *numbers)
 {
-    *out = (struct block_list){.items = malloc((fs->block_count + 1) * sizeof *out->items),
-                               .applied = fs->inventory.applied};
-    for (size_t i = 0; out->items != NULL && i < fs->block_count; i++) {
+    for (size_t i = 0; i < fs->unlink_count; i++) {
+        const char *name = fs->unlinks[i].path == NULL ? NULL : strrchr(fs->unlinks[i].path, '/');
+        uint64_t number = name == NULL ? 0 : fs_block_number(name + 1, ".blk");
+        if (number != 0 && !seqset_insert(numbers, number))
+            return false;
+    }
+    return true;
+}
+
+/* Unless it `releases`, a block that awaits its unlink keeps its entry, because a crash can still bring its
+ * messages back. */
+static bool list_blocks(const struct file_store *fs, const struct block *named, bool releases,
+                        struct block_list *out)
+{
+    const struct block_list *listed = &fs->inventory.listed;
+    struct seqset kept = {0};
+    *out = (struct block_list){.applied = fs->inventory.applied};
+    if (releases || fs->inventory.state != INVENTORY_CURRENT || find_awaiting_unlink(fs, &kept))
+        out->items = malloc((fs->block_count + (size_t)kept.count + 1) * sizeof *out->items);
+    for (size_t i = 0, at = 0; out->items != NULL && i < fs->block_count; i++) {
         const struct block *b = fs->blocks[i];
-        const struct listed_block *old = block_list_find(&fs->inventory.listed, b->index);
+        const struct listed_block *old = block_list_find(listed, b->index);
+        for (; kept.count > 0 && at < listed->count && listed->items[at].number <= b->index; at++) {
+            if (&listed->items[at] != old && seqset_has(&kept, listed->items[at].number))
+                out->items[out->count++] = listed->items[at];
+        }
         if (old != NULL || b == named || (!b->new_name && b->durable > 0))
             out->items[out->count++] = describe(b, old);
     }
+    seqset_free(&kept);
     return out->items != NULL;
 }
 
@@ -58,7 +99,7 @@ static bool claims_too_much(const struct file_store *fs)
         while (at < fs->block_count && fs->blocks[at]->index < e->number)
             at++;
         if (at == fs->block_count || fs->blocks[at]->index != e->number ||
-            (fs->blocks[at]->shrinks && e->size > 0))
+            (fs->blocks[at]->shrinks && !survives_swap(e, fs->blocks[at]->staged_last)))
             return true;
     }
     return false;
@@ -93,7 +134,8 @@ static void add_frame(struct file_store *fs, struct storage_job *job, slice fram
 }
 
 /* Adds an edit to the job if anything has changed. Returns false on allocation failure. */
-static bool add_changes(struct file_store *fs, struct storage_job *job, const struct block *named)
+static bool add_changes(struct file_store *fs, struct storage_job *job, const struct block *named,
+                        bool releases)
 {
     struct inventory *v = &fs->inventory;
     struct block_list list;
@@ -101,7 +143,7 @@ static bool add_changes(struct file_store *fs, struct storage_job *job, const st
     struct byte_buf frame = {0};
     assert(v->job == NULL);
     bool is_first = v->state != INVENTORY_CURRENT || v->size > 2 * v->first_frame + APPENDED_MIN;
-    bool ok = list_blocks(fs, named, &list) && fs_list_losses(fs, &losses);
+    bool ok = list_blocks(fs, named, releases, &list) && fs_list_losses(fs, &losses);
     bool is_unused = v->state == INVENTORY_NONE && list.count == 0 && fs->last == 0;
     if (ok && !is_unused)
         blocks_db_put(&frame, &fs->hash, is_first ? NULL : &v->listed, &list,
@@ -137,7 +179,8 @@ void inventory_job_ended(struct file_store *fs, const struct storage_job *job, i
 enum store_rc inventory_join(struct file_store *fs, struct storage_job *job, const struct block *named)
 {
     fs->inventory.due = true;
-    if (fs->inventory.job == NULL && may_write(fs) && add_changes(fs, job, named->raw > 0 ? named : NULL))
+    if (fs->inventory.job == NULL && may_write(fs) &&
+        add_changes(fs, job, named->raw > 0 ? named : NULL, false))
         return STORE_OK;
     return job->unlink_count > 0 && claims_too_much(fs) ? inventory_withdraw(fs) : STORE_OK;
 }
@@ -174,7 +217,7 @@ static void on_written(struct storage_job *job, int rc)
     fs_resume(fs);
 }
 
-void inventory_submit(struct file_store *fs)
+static void submit(struct file_store *fs, bool releases)
 {
     struct inventory *v = &fs->inventory;
     struct upkeep *u = &fs->upkeep;
@@ -186,9 +229,14 @@ void inventory_submit(struct file_store *fs)
     if (!(v->due || v->losses_due) || u->out || v->job != NULL || !may_write(fs))
         return;
     u->job = (struct storage_job){.dir = fs->dir, .sync = true, .done = on_written};
-    u->out = add_changes(fs, &u->job, NULL) && v->job != NULL;
+    u->out = add_changes(fs, &u->job, NULL, releases) && v->job != NULL;
     if (u->out)
         storage_submit(fs->host.port, &u->job);
+}
+
+void inventory_submit(struct file_store *fs)
+{
+    submit(fs, false);
 }
 
 bool inventory_maintain(struct file_store *fs)
@@ -259,7 +307,7 @@ enum store_rc inventory_release(struct file_store *fs)
     if (fs->inventory.job != NULL || !claims_too_much(fs))
         return STORE_OK;
     fs->inventory.due = true;
-    inventory_submit(fs);
+    submit(fs, true);
     return fs->upkeep.out ? STORE_OK : inventory_withdraw(fs);
 }
 
@@ -267,12 +315,27 @@ static bool claims_more_than(const struct block *b, uint64_t size)
 {
     const struct inventory *v = &b->fs->inventory;
     const struct listed_block *e = block_list_find(&v->listed, b->index);
-    return v->state == INVENTORY_CURRENT ? e != NULL && e->size > size : v->state != INVENTORY_NONE;
+    return v->state == INVENTORY_CURRENT ? e != NULL && (e->size > size || is_for_swap(e))
+                                         : v->state != INVENTORY_NONE;
 }
 
-bool inventory_has_released(const struct block *b)
+static bool allows_swap(const struct block *b, uint64_t last)
 {
-    return b->fs->inventory.job == NULL && !claims_more_than(b, 0);
+    const struct inventory *v = &b->fs->inventory;
+    return v->state == INVENTORY_CURRENT ? survives_swap(block_list_find(&v->listed, b->index), last)
+                                         : v->state == INVENTORY_NONE;
+}
+
+bool inventory_has_released(const struct block *b, uint64_t last)
+{
+    return b->fs->inventory.job == NULL && allows_swap(b, last);
+}
+
+enum store_rc inventory_release_for_swap(const struct block *b, uint64_t last)
+{
+    struct inventory *v = &b->fs->inventory;
+    v->direct_block = v->direct_block == b->index ? 0 : v->direct_block;
+    return allows_swap(b, last) ? STORE_OK : inventory_withdraw(b->fs);
 }
 
 /* A recovery shortens a block that it has not loaded yet only to cut out damage. The claim then stays in the
@@ -285,7 +348,7 @@ enum store_rc inventory_release_now(const struct block *b, uint64_t size)
     v->direct_block = v->direct_block == b->index ? 0 : v->direct_block;
     if (fs->block_count > 0 && last_block(fs)->index >= b->index)
         return claims_more_than(b, size) ? inventory_withdraw(fs) : STORE_OK;
-    if (e != NULL && e->size > size) {
+    if (e != NULL && (e->size > size || is_for_swap(e))) {
         e->size = 0;
         v->state = INVENTORY_OUTDATED;
     }

@@ -92,8 +92,11 @@ bool inventory_maintain(struct file_store *);
 /* Gives up the claims to blocks that have left the store or have `shrinks` set. If the upkeep's job is out
  * afterwards, the caller waits for it and calls again. It must not be out before. */
 enum store_rc inventory_release(struct file_store *);
-/* Returns true if a shorter file may replace the block now. */
-bool inventory_has_released(const struct block *);
+/* Returns true if a file of any size that reaches the sequence `last` may replace the block now. */
+bool inventory_has_released(const struct block *, uint64_t last);
+/* Lets such a file replace the block at once. Unless inventory_has_released, it waits for an fsync, and the
+ * store must be idle. */
+enum store_rc inventory_release_for_swap(const struct block *, uint64_t last);
 /* Lets a file of `size` bytes replace the block at once. The store must be idle. May wait for an fsync. */
 enum store_rc inventory_release_now(const struct block *, uint64_t size);
 /* Withdraws the list, which takes an fsync. No job may be changing the file. */

@@ -72,8 +72,7 @@ static void note_new_file(struct block *b, uint64_t size, bool compressed)
 static enum store_rc swap_file(struct block *b, const struct block_job *j, uint64_t size, bool compressed)
 {
     char path[DISK_PATH_MAX];
-    enum store_rc released =
-        inventory_release_now(b, size); /* That costs nothing after block_job_can_swap. */
+    enum store_rc released = inventory_release_for_swap(b, j->last);
     if (released == STORE_OK)
         released = block_remove_summary(b);
     if (released != STORE_OK)

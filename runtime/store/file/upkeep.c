@@ -89,6 +89,12 @@ static void end_index(struct file_store *fs, int rc)
     buf_free(&u->ttls);
 }
 
+static void note_names_synced(struct file_store *fs)
+{
+    for (size_t i = 0; i < fs->block_count; i++)
+        fs->blocks[i]->new_name &= fs->blocks[i]->index > fs->upkeep.named;
+}
+
 /* A block whose fsync has not succeeded needs one again. */
 static void release(struct file_store *fs, bool synced, int rc)
 {
@@ -102,8 +108,8 @@ static void release(struct file_store *fs, bool synced, int rc)
             doubt_synced(fs, u->blocks[i].number, synced ? 0 : rc);
         storage_file_release(u->writes[i].file);
     }
-    for (size_t i = 0; synced && u->job.new_names != NULL && i < fs->block_count; i++)
-        fs->blocks[i]->new_name &= fs->blocks[i]->index > u->named;
+    if (synced && u->job.new_names != NULL)
+        note_names_synced(fs);
     for (size_t i = 0; synced && u->job.voids != 0 && i < fs->block_count; i++)
         fs->blocks[i]->in_journal &= fs->blocks[i]->index != u->job.voids;
     for (size_t i = 0; i < u->unlink_count; i++)
@@ -234,10 +240,12 @@ void upkeep_stage_key(struct block *b, slice key_file)
 static void on_name_synced(struct storage_job *job, int rc)
 {
     struct file_store *fs = store_of(job);
-    if (rc == 0 && fs->encrypted)
-        submit_key_edits(fs);
-    else
+    if (rc != 0 || !fs->encrypted) {
         on_done(job, rc);
+        return;
+    }
+    note_names_synced(fs);
+    submit_key_edits(fs);
 }
 
 void upkeep_sync_name(struct block *b, slice key_file)
