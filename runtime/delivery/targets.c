@@ -17,7 +17,7 @@ enum { SUBJECT_MAX = 1024 };
 
 static bool refuse(struct targets_check *c, const char *what, slice subject, const char *rule)
 {
-    char quoted[PERMISSIONS_RULE_TEXT];
+    char quoted[PERMISSIONS_RULE_TEXT] = "";
     size_t len = subject.len < sizeof quoted ? subject.len : sizeof quoted;
     for (size_t i = 0; i < len; i++) /* A JSON string may have line breaks. */
         quoted[i] = (char)(subject.ptr[i] < ' ' ? '?' : subject.ptr[i]);

@@ -46,7 +46,8 @@ static void free_set(struct epoch_node *n)
 static struct route_set *set_with(const struct route_set *old, struct route *add)
 {
     size_t count = old == NULL ? 0 : old->count, size = sizeof *old + count * sizeof(struct route *);
-    struct route_set *set = malloc(size + sizeof(struct route *)), *spare = malloc(size);
+    size_t grown = size + sizeof(struct route *);
+    struct route_set *set = malloc(grown), *spare = malloc(size);
     if (set == NULL || spare == NULL) {
         free(set);
         free(spare);
