@@ -8,20 +8,25 @@ set(MIDGE_COLD_SOURCES
     "server/[a-z_]+\\.c"
     "server/(cli|config|creds|decode|http|monitor|ocsp|operator|process|store|system|wiring)/"
     "runtime/account/(auth|callout|certmap|claimed|dn|login|proxies|share_build)\\.c"
-    "runtime/base/(config_|zone)"
-    "runtime/client/client_(info|view)\\.c"
+    "runtime/base/(config_|descriptors|log_file|log_syslog|zone)"
+    "runtime/client/(client_(auth|callout|events|info|verdict|view)|login_record)\\.c"
     "runtime/fabric/.*(auth|dial|handshake|login|remotes|urls|view)\\.c"
     "runtime/identity/"
     "runtime/jetstream/.*(info|repair|view)[a-z_]*\\.c"
     "runtime/jetstream/api/(account|cluster|consumer|list|stream|system|transfer)_calls\\.c"
     "runtime/jetstream/assignments/"
-    "runtime/jetstream/config/(consumer_|document|fields|metadata|stream_)"
-    "runtime/jetstream/catalog/"
+    "runtime/jetstream/config/(consumer_|document|fields|metadata|stream_|tier_)"
+    "runtime/jetstream/(catalog|directory)/"
+    "runtime/jetstream/node/(account|removal|set_aside_watch)\\.c"
     "runtime/jetstream/node/(backup|clustered|recovery)/"
-    "runtime/mqtt/(login|migrate)"
+    "runtime/jetstream/raft_groups/(cluster_id|meta_group|volumes)\\.c"
+    "runtime/jetstream/source/(handover|request|verify)\\.c"
+    "runtime/mqtt/(convert|login|migrate|reaper|restore|takeover|will)"
     "runtime/net/tls_(context|error|name|staple|verify)\\.c"
     "runtime/store/backup_"
-    "runtime/store/file/repair")
+    "runtime/store/file/(inventory_check|loss_record|repair)"
+    "runtime/tier/(census|claim|reaper|standing)\\.c"
+    "runtime/websocket/(handshake|upgrade)\\.c")
 
 # midge_lower_optimization(SOURCE...): adds the lower level to the options of those sources that are cold. The others
 # get the options of optimize.cmake.

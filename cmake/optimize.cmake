@@ -25,10 +25,16 @@ function(midge_optimize_source source path)
     elseif(MIDGE_PROFILE STREQUAL "collect")
         set(options -fprofile-generate -fno-profile-values)
     else()
-        # Threads lose some counts. A function that no load calls is optimized as usual.
-        set(options -fprofile-use -fprofile-correction -fprofile-partial-training -Wno-missing-profile)
+        # Threads lose some counts.
+        set(options -fprofile-use -fprofile-correction -Wno-missing-profile)
+        # A function that no load calls is optimized as usual, but for size where it mostly waits for peers or an object store.
+        if(NOT path MATCHES "^runtime/(raft/|tier/|mqtt/sync|jetstream/(api|group_log|node|raft_groups)/)")
+            list(APPEND options -fprofile-partial-training)
+        endif()
         # Subjects and numbers are short. Unrolled loops and inlined copies of their average length cost more than they save.
         list(APPEND options -fno-profile-values -fno-vpt -fno-unroll-loops -fno-peel-loops -fno-tree-vectorize)
+        # These passes would also duplicate the code that no load runs.
+        list(APPEND options -fno-tracer -fno-unswitch-loops -fno-split-loops -fno-ipa-cp-clone -fno-tree-loop-distribution)
         # gcc 12 warns about the copies that it makes of a path on which CONTAINER_OF gets NULL. Other builds keep the warning.
         list(APPEND options -Wno-stringop-overflow)
         # The installed archive of the codec library must not depend on one version of gcc.

@@ -1,13 +1,6 @@
 /* Stands in for libzstd, which would make the image 250 kB larger. OpenSSL uses it only to compress
  * certificates, and net/tls_context.c switches that off, so none of these functions is ever called. */
-#include <stdlib.h>
-
-#define NEVER_CALLED(name) \
-    void name(void);       \
-    void name(void)        \
-    {                      \
-        abort();           \
-    }
+#include "server/static/never_called.h"
 
 NEVER_CALLED(ZSTD_CStreamInSize)
 NEVER_CALLED(ZSTD_DStreamInSize)

@@ -47,6 +47,19 @@ async function readsAMountedConfiguration() {
     }
 }
 
+// server/static/ leaves the other parts of these libraries out.
+async function checksBcryptAndReadsPcap() {
+    const args = ['-m', '8222', '--user', 'u', '--pass', '$2a$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW'];
+    mkdirSync(`${work}/captures`);
+    writeFileSync(`${work}/captures/client.pcap`, readFileSync('tests/golden/wire/client.pcap'));
+    const pod = await new Pod(image, { name: 'libraries', args, volumes: { '/data': `${work}/captures` } }).start();
+    await passes(pod, '/healthz');
+    await assert.rejects(nats.connect({ servers: pod.address, user: 'u', pass: 'wrong' }), /Authorization/);
+    await (await nats.connect({ servers: pod.address, user: 'u', pass: 'secret' })).close();
+    assert.match(pod.exec('midge', 'decode', '/data/client.pcap'), /< PONG/);
+    assert.equal(await pod.terminate(), 0);
+}
+
 async function takesTheProgramNameAndKnowsTimeZones() {
     const args = ['nats-server', '-js', '-sd', '/data', '-m', '8222'];
     const pod = await new Pod(image, { name: 'zones', args, volumes: { '/data': `${work}/zones` } }).start();
@@ -170,6 +183,7 @@ await runAll({
     isSmallAndNotRoot: async () => isSmallAndNotRoot(),
     startsWithoutArguments,
     readsAMountedConfiguration,
+    checksBcryptAndReadsPcap,
     takesTheProgramNameAndKnowsTimeZones,
     composeFileFormsACluster,
     rollingRestartLosesNothing,

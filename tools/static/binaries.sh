@@ -33,10 +33,18 @@ END
 }
 
 # functions_to_keep BUILD: prints the symbols that /stacksz and the profiles need: all of midge's functions, and those that
-# the libraries export. A name with a dot is a copy or a part that the optimizer has made.
+# the libraries export, except OpenSSL's internal ones, its accessors and those for certificates and key files. A name with a
+# dot is a copy or a part that the optimizer has made. Of the names for one address, the shortest stays.
 functions_to_keep() {
-    "$triple-readelf" -sW "$1"/libmidge-*.a | awk '$4 == "FUNC" { print $8 }'
-    "$triple-nm" "$1/static/midge" | awk '$2 ~ /^[TW]$/ && $3 !~ /^ossl_/ || $2 == "t" && $3 ~ /\./ { print $3 }'
+    local omitted='^(ossl|OSSL|[id]2[a-z]|ASN1|X509[A-Za-z3]*|OCSP|PEM|PKCS[0-9]+|ENGINE|UI|SCT|SRP|N?CONF|OBJ|EVP_PKEY_CTX|SSL_CTX)_'
+    omitted+='|^[A-Z].*_[gs]et[01]?_'
+    "$triple-readelf" -sW "$1"/libmidge-*.a | awk '$4 == "FUNC" { print $8 }' |
+        awk -v omitted="$omitted" '
+            NR == FNR { ours[$1]; next }
+            $2 ~ /^[TW]$/ && $3 !~ omitted || $2 == "t" && ($3 ~ /\./ || $3 in ours) {
+                if (!($1 in name) || length($3) < length(name[$1])) name[$1] = $3
+            }
+            END { for (address in name) print name[address] }' - <("$triple-nm" "$1/static/midge")
 }
 
 mkdir -p "$out"

@@ -49,7 +49,7 @@ for deb in "$work"/debs/*.deb; do
 done
 # Without the shared libraries, -lNAME and CMake's searches can only find the archives.
 find "$work/root/usr/lib" -name '*.so' -delete
-sed -i '/^Requires.private:.*dbus/d' "$work/root/usr/lib/$triple/pkgconfig/libpcap.pc" # see server/static/pcap_no_dbus.c
+sed -i '/^Requires.private:.*dbus/d' "$work/root/usr/lib/$triple/pkgconfig/libpcap.pc" # see server/static/pcap_files_only.c
 tools/static/curl.sh "$1" "$work"/debs/curl_*.dsc "$work/root"
 echo "$wanted" >"$work/root/wanted"
 rm -rf "$dir"

@@ -24,6 +24,8 @@ if(CMAKE_SYSTEM_PROCESSOR STREQUAL "arm")
     # The sysroot's libraries have a 64-bit time_t. Stack traces need the unwind tables.
     string(APPEND CMAKE_C_FLAGS_INIT " -D_FILE_OFFSET_BITS=64 -D_TIME_BITS=64 -funwind-tables")
 elseif(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+    # These processors reorder instructions themselves, and code in its original order compresses 4% better.
+    add_compile_options(-fno-schedule-insns2 -fno-align-jumps -fno-align-labels)
     add_link_options(-Wl,-z,pack-relative-relocs) # saves 800 kB; Debian 12's linker cannot do it for ARM
 endif()
 
