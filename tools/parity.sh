@@ -12,6 +12,7 @@ type=${TYPE:-release}
 go=${NATS_SERVER:-build/peer/nats-server} midge=${MIDGE:-build/$type/midge}
 out=build/parity certs=build/certs
 failed=0
+jobs=$((16 * $(nproc) / 3)) # The three columns share the budget of server processes that tools/run_tests.py has.
 
 say() { printf '\033[1m==> %s\033[0m\n' "$*" >&2; }
 die() {
@@ -58,7 +59,7 @@ play() {
     [ -z "${FILTER:-}" ] || filter=(--only "$FILTER")
     say "scenarios on $column"
     "build/$type/tests/scenario" --server "$program" --loops "$loops" --certs "$certs" --results "$out/$column.tsv" \
-        "${filter[@]}" tests/scenarios >"$out/$column.log" || failed=1
+        --jobs "$jobs" "${filter[@]}" tests/scenarios >"$out/$column.log" || failed=1
     grep -E '^FAIL' "$out/$column.log" || true
     tail -1 "$out/$column.log"
     [ -z "${FILTER:-}" ] || return 0

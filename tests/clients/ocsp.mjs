@@ -169,9 +169,9 @@ const anAuthorityMayBeAway = () => withAuthority(async (a) => {
     const store = join(strict.folder, 'missing/parents/answers');
     const lenient = await Peer.start(`${block(server, 'verify: true, ocsp_peer { verify: true, allow_when_ca_unreachable: true, allowed_clockskew: 0 }')}
         ocsp_cache { type: local, local_store: "${store}", preserve_revoked: true, save_interval: 1 }`);
-    a.minutes = 1 / 60;
+    a.minutes = 3 / 60; // Its times are whole seconds, so an answer for one second can expire before it arrives.
     assert.equal(await tries(lenient, back), false);
-    await sleep(2100); // the answer has run out
+    await sleep(4100); // the answer has run out
     await a.close();
     assert.equal(await tries(strict, good), false);
     assert.equal(await tries(lenient, good), true);
