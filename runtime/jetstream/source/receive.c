@@ -109,14 +109,17 @@ static enum stream_applied store(struct upstream *in, const struct codec_ack_rep
     warn_of_dead_letter(in, l->hdr);
     enum copy_kind kind = mirror ? COPY_MIRROR : COPY_SOURCE;
     slice hdr = without_foreign(s, kind, l->hdr);
-    if (!mirror)
+    struct origin_times times = {0};
+    if (!mirror) {
         hdr = with_time(s, with_source(in, hdr, r->stream_seq, l->subject),
                         upstream_time_to_record(in, r->timestamp, now));
+        times = upstream_times_with(in, r->timestamp);
+    }
     const struct stream_entry e = {
         .kind = STREAM_STORE,
         .sourced = true,
         .copy = kind,
-        .decision.origin = mirror ? (struct origin_times){0} : upstream_times_with(in, r->timestamp),
+        .decision.origin = times,
         .mirrored = mirror,
         .seq = mirror ? r->stream_seq : 0,
         .ts = mirror ? r->timestamp : STORE_TIME_NONE,
