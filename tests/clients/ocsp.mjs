@@ -166,12 +166,12 @@ const anAuthorityMayBeAway = () => withAuthority(async (a) => {
     const server = a.issue('server'), good = a.issue('good'), back = a.issue('back');
     a.revoked.add(back.serial);
     const strict = await Peer.start(`${block(server, 'verify: true, ocsp_peer: true')}\nocsp_cache: false`);
-    const store = join(strict.folder, 'missing/parents/answers');
+    const store = join(strict.folder, (await onMidge()) ? 'missing/parents/answers' : 'answers'); // The Go server creates no parents.
     const lenient = await Peer.start(`${block(server, 'verify: true, ocsp_peer { verify: true, allow_when_ca_unreachable: true, allowed_clockskew: 0 }')}
         ocsp_cache { type: local, local_store: "${store}", preserve_revoked: true, save_interval: 1 }`);
-    a.minutes = 3 / 60; // Its times are whole seconds, so an answer for one second can expire before it arrives.
+    a.minutes = 1 / 60;
     assert.equal(await tries(lenient, back), false);
-    await sleep(4100); // the answer has run out
+    await sleep(2100); // the answer has run out
     await a.close();
     assert.equal(await tries(strict, good), false);
     assert.equal(await tries(lenient, good), true);
