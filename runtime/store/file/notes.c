@@ -258,9 +258,9 @@ void notes_committed(struct file_store *fs, bool succeeded)
 struct notes_status store_notes_status(struct store *s)
 {
     const struct notes *n = fs_of(s)->notes;
-    return n == NULL ? (struct notes_status){.state = NOTES_NONE}
-                     : (struct notes_status){n->state, n->size + n->waiting.len, n->previous_size,
-                                             n->lag != LAG_NONE};
+    if (n == NULL)
+        return (struct notes_status){.state = NOTES_NONE};
+    return (struct notes_status){n->state, n->size + n->waiting.len, n->previous_size, n->lag != LAG_NONE};
 }
 
 /* The salt keeps the frames of an earlier file with this number from fitting. */
