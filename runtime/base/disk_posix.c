@@ -2,6 +2,7 @@
 
 #include "base/blocking.h"
 #include "base/container_of.h"
+#include "base/open_directory.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -316,7 +317,7 @@ static int posix_list(struct disk *d, const char *path, disk_list_fn fn, void *c
 {
     blocking_call("list");
     (void)d;
-    DIR *dir = opendir(path);
+    DIR *dir = open_directory(path);
     if (dir == NULL)
         return -errno;
     int rc = 0;

@@ -2,6 +2,8 @@
 #include "base/container_of.h"
 #include "base/errtext.h"
 #include "base/log_sink_private.h"
+#include "base/open_directory.h"
+
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -109,7 +111,7 @@ static void purge(struct file_sink *f, const struct log_line *cause)
     size_t cut = strlen(f->path) - base.len;
     memcpy(folder, f->path, cut);
     folder[cut] = '\0';
-    DIR *dir = opendir(cut == 0 ? "." : folder);
+    DIR *dir = open_directory(cut == 0 ? "." : folder);
     if (dir == NULL) {
         note(f, cause, LOG_ERR, CRLF,
              "Unable to read directory \"%s\" for log purge (%s), will attempt next rotation", folder,

@@ -4,6 +4,7 @@
 #include "net/pem.h"
 #include "net/tls_private.h"
 #include "net/tls_name.h"
+#include "base/open_directory.h"
 
 #include <dirent.h>
 #include <limits.h>
@@ -154,7 +155,7 @@ static bool has_hashed_name(const char *name)
 /* As Go does, trusts the certificates of every file in the directory, whatever its name. */
 static void read_directory(X509_STORE *store, const char *path, const struct stat *bundle)
 {
-    DIR *dir = opendir(path);
+    DIR *dir = open_directory(path);
     for (const struct dirent *e; dir != NULL && (e = readdir(dir)) != NULL;) {
         char file[PATH_MAX];
         struct stat st;

@@ -1,6 +1,7 @@
 #include "server/monitor/stacks.h"
 
 #include "server/monitor/backtrace.h"
+#include "base/open_directory.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -94,7 +95,7 @@ static bool begin(void)
 /* `each` for every thread of the process; how many there were. */
 static unsigned each_thread(void (*each)(int tid))
 {
-    DIR *threads = opendir("/proc/self/task");
+    DIR *threads = open_directory("/proc/self/task");
     unsigned n = 0;
     for (struct dirent *d; threads != NULL && n < THREADS_MAX && (d = readdir(threads)) != NULL;) {
         int tid = (int)strtol(d->d_name, NULL, 10);

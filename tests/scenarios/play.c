@@ -365,6 +365,9 @@ static void report_tail(struct play *p, const char *title, const char *path)
     file_read(path, &log);
     if (log.len > 0) {
         size_t from = log.len > LOG_TAIL ? log.len - LOG_TAIL : 0;
+        const uint8_t *finding = memmem(log.ptr, from, "Sanitizer: ", strlen("Sanitizer: "));
+        if (finding != NULL) /* A sanitizer's report begins with the stacks that matter. */
+            from = (size_t)(finding - log.ptr);
         bytes_add_str(p->report, "  --- ");
         bytes_add_str(p->report, title);
         bytes_add_str(p->report, "\n");
