@@ -237,6 +237,7 @@ struct reaping {
     bool has[UINT8_MAX + 1]; /* by tag */
     uint64_t volume, location;
     struct tier_claim claim;
+    uint64_t recorded; /* the version of the claim's tip before a proof advances it */
     struct bucket_error error;
 };
 
@@ -271,6 +272,7 @@ static bool parse(struct reaping *r)
                  o.version > r->claim.tip.version)
             r->claim.tip = o;
     }
+    r->recorded = r->claim.tip.version;
     return true;
 }
 
@@ -292,8 +294,30 @@ static enum claim_verdict prove(struct reaping *r)
 /* A full bucket needs the deletion more than the marker. */
 static bool mark(struct reaping *r, const char *key)
 {
-    return r->claim.tip.version == 0 || service_put(r->service, key, SLICE_LIT("midge\n"), &r->error) ||
-           r->error.full;
+    return service_put(r->service, key, SLICE_LIT("midge\n"), &r->error) || r->error.full;
+}
+
+static bool unmark(struct reaping *r, const char *key)
+{
+    return service_remove(r->service, key, &r->error);
+}
+
+/* Visits the deletion markers of the recorded checkpoint and of each one that was announced after it. Any of
+ * them may be the newest in the bucket, because a put can lack its link or still be running. */
+static bool each_marker(struct reaping *r, bool (*visit)(struct reaping *, const char *key))
+{
+    slice rest = r->texts;
+    bool ok = true;
+    for (const char *text; ok && (text = take_text(&rest)) != NULL;) {
+        char key[BUCKET_KEY_MAX];
+        struct tier_object o;
+        if (!slice_starts(slice_str(text), slice_str(r->claim.prefix)) ||
+            !tier_object_parse(slice_str(name_in(text)), &o) || !o.is_checkpoint || o.version < r->recorded)
+            continue;
+        tier_marker_key(r->claim.prefix, o, CLAIM_DELETED, key);
+        ok = visit(r, key);
+    }
+    return ok;
 }
 
 static bool remove_keys(struct reaping *r, bool only_urgent)
@@ -311,12 +335,12 @@ static bool remove_keys(struct reaping *r, bool only_urgent)
     return ok;
 }
 
-static bool delete_all(struct reaping *r, const char *deleted)
+static bool delete_all(struct reaping *r)
 {
     char key[BUCKET_KEY_MAX];
     claim_key(&r->claim, CLAIM_DELETING, key);
     if (r->stage != '-' && !r->has[TAG_PROVEN]) {
-        if (r->has[TAG_SHARED] && !mark(r, key))
+        if (r->has[TAG_SHARED] && r->claim.tip.version != 0 && !mark(r, key))
             return false;
         put_number(&r->bytes, TAG_PROVEN, 0); /* run_note has made room, so the texts stay in place. */
         enum store_rc rc = files_write(r->service->env->disk, r->path, buf_view(&r->bytes), r->notes);
@@ -325,8 +349,7 @@ static bool delete_all(struct reaping *r, const char *deleted)
     }
     return remove_keys(r, false) &&
            claim_remove(r->service, r->claim.prefix, tier_root(r->claim.owner), &r->error) &&
-           service_remove(r->service, deleted, &r->error) &&
-           (r->stage != '-' || service_remove(r->service, key, &r->error));
+           each_marker(r, unmark) && (r->stage != '-' || unmark(r, key));
 }
 
 /* This function and the next three return how long to wait for the next look. */
@@ -348,7 +371,6 @@ static int64_t advance(const struct reaping *r, char stage, int64_t time)
 static int64_t carry_out(struct reaping *r, int64_t grace)
 {
     struct tier_service *s = r->service;
-    char deleted[BUCKET_KEY_MAX];
     if (r->has[TAG_LOCATION] && place_compare(&s->place, r->volume, r->location) == PLACE_FOREIGN) {
         log_wrn(s->log,
                 "JetStream tier leaves the deleted stream %s alone, because this store is a copy; after a "
@@ -360,9 +382,8 @@ static int64_t carry_out(struct reaping *r, int64_t grace)
         return r->stage == '+' ? drop_note(r) : RETRY;
     enum claim_verdict v = prove(r);
     bool is_new = r->stage == '\0', waits = is_new && grace > 0 && !r->has[TAG_INTAKE];
-    tier_marker_key(r->claim.prefix, r->claim.tip, CLAIM_DELETED, deleted);
     if (v == CLAIM_HOLDS && (!r->has[TAG_BORROWED] || claim_yield(s, &r->claim, &r->error)) &&
-        (waits ? mark(r, deleted) && remove_keys(r, true) : delete_all(r, deleted)))
+        (waits ? each_marker(r, mark) && remove_keys(r, true) : delete_all(r)))
         return r->stage == '-' ? drop_note(r)
                : waits         ? advance(r, '+', r->wall)
                                : advance(r, '-', r->wall + BUCKET_LATE_NS);

@@ -263,3 +263,23 @@ void sim_bucket_lose(struct sim_bucket *b, const char *text)
             at = &(*at)->next;
     }
 }
+
+const struct sim_object *sim_bucket_newest_checkpoint(const struct sim_bucket *b)
+{
+    const struct sim_object *newest = NULL;
+    for (const struct sim_object *o = b->objects; o != NULL; o = o->next) {
+        if (strstr(o->key, ".ckpt") != NULL && (newest == NULL || strcmp(o->key, newest->key) > 0))
+            newest = o;
+    }
+    return newest;
+}
+
+bool sim_bucket_shows_live_stream(const struct sim_bucket *b)
+{
+    char marker[BUCKET_KEY_MAX + sizeof ".deleted"];
+    const struct sim_object *o = sim_bucket_newest_checkpoint(b);
+    if (o == NULL)
+        return false;
+    snprintf(marker, sizeof marker, "%.*s.deleted", (int)(strlen(o->key) - strlen(".ckpt")), o->key);
+    return sim_bucket_count(b, marker) == 0;
+}

@@ -52,6 +52,10 @@ void sim_bucket_store(struct sim_bucket *, const char *key, slice bytes);
 /* Returns the number of objects whose key contains the text. */
 unsigned sim_bucket_count(const struct sim_bucket *, const char *text);
 uint64_t sim_bucket_size(const struct sim_bucket *);
+/* Both are for a bucket with one stream. The first may return NULL. The second returns whether that
+ * checkpoint exists and lacks the marker of a deletion. */
+const struct sim_object *sim_bucket_newest_checkpoint(const struct sim_bucket *);
+bool sim_bucket_shows_live_stream(const struct sim_bucket *);
 /* Deletes the objects whose key contains the text. */
 void sim_bucket_lose(struct sim_bucket *, const char *text);
 /* Returns whether the bytes of an object contain the text. */

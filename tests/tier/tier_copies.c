@@ -67,11 +67,7 @@ static void write_tree(struct sim_server *s, slice snapshot)
 /* Returns the key of the newest checkpoint, or NULL after a violation. The caller frees *c. */
 static const char *read_newest(struct tier_run *r, struct checkpoint *c)
 {
-    const struct sim_object *newest = NULL;
-    for (const struct sim_object *o = r->bucket->objects; o != NULL; o = o->next) {
-        if (strstr(o->key, ".ckpt") != NULL && (newest == NULL || strcmp(o->key, newest->key) > 0))
-            newest = o;
-    }
+    const struct sim_object *newest = sim_bucket_newest_checkpoint(r->bucket);
     bool ok = newest != NULL &&
               checkpoint_decode(&(struct store_keys){.key = SLICE_LIT(KEY)}, buf_view(&newest->bytes), c) ==
                   STORE_OK &&

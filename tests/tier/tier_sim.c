@@ -348,6 +348,38 @@ static void end_with_small_disk(struct tier_run *r)
     end_with_recall(r);
 }
 
+static const char *deletion_is_hidden(struct tier_run *r)
+{
+    return sim_bucket_shows_live_stream(r->bucket) ? "8: the deleted stream's newest checkpoint has no marker"
+                                                   : NULL;
+}
+
+static void restart_with_grace_unit(struct tier_run *r, char unit)
+{
+    strchr(strstr(r->jetstream, "deletion_grace"), '"')[2] = unit;
+    end_all(r, EVENT_STOP);
+    heal_servers(r);
+}
+
+/* The deletion can meet a checkpoint that is announced, put or linked, but not yet recorded. */
+static void delete_during_uploads(struct tier_run *r)
+{
+    heal_bucket(r);
+    restart_with_grace_unit(r, 'h');
+    r->bucket->faults.delay = RIG_SECOND / 5;
+    r->bucket->faults.denied = draw(r, 3) == 0 ? ".next" : NULL;
+    publish_some(r);
+    pass_time(r, draw(r, 300) * (RIG_SECOND / 100));
+    if (draw(r, 3) == 0)
+        inject_fault(r);
+    (void)ask(r, API "STREAM.DELETE.S", "", "", "\"success\":true|\"err_code\":10059");
+    heal_servers(r);
+    heal_bucket(r);
+    pass_time(r, 2 * RIG_SECOND);
+    eventually(r, deletion_is_hidden);
+    restart_with_grace_unit(r, 's');
+}
+
 static void finish(struct tier_run *r)
 {
     static void (*const endings[])(struct tier_run *) = {
@@ -367,6 +399,8 @@ static void finish(struct tier_run *r)
         violation(r, "9: the bucket has plain text");
     if (!r->failed)
         endings[draw(r, sizeof endings / sizeof endings[0])](r);
+    if (r->grace > 0 && r->tier_on && draw(r, 2) == 0)
+        delete_during_uploads(r);
     inject_fault(r);
     (void)ask(r, API "STREAM.DELETE.S", "", "", "\"success\":true|\"err_code\":10059");
     if (draw(r, 2) == 0)

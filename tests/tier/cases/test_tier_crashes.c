@@ -185,7 +185,35 @@ static void a_crash_brings_back_no_uploaded_message_that_a_limit_has_removed(voi
     rig_close(r);
 }
 
+/* The commands take such a checkpoint for the stream's newest. It may be the first, or follow a take-over. */
+static void a_deletion_marks_a_checkpoint_without_a_link(void)
+{
+    enum { FIRST, LATER, AFTER_CRASH, AFTER_TAKE_OVER, REPLICATED, KINDS };
+    for (unsigned kind = FIRST; kind < KINDS; kind++) {
+        open_with(kind == REPLICATED ? 3 : 1, GRACEFUL, NULL);
+        bucket->faults.denied = kind == FIRST ? ".next" : NULL;
+        NEED(create(kind == REPLICATED ? TIERED ",\"num_replicas\":3" : TIERED));
+        if (kind != FIRST)
+            evict(1, 5, 1);
+        unsigned checkpoints = sim_bucket_count(bucket, ".ckpt");
+        bucket->faults.denied = ".next";
+        NEED(kind != AFTER_TAKE_OVER || rig_expect(r, 0, UPDATE, WITH("take_over\":\"1\""), "\"config\""));
+        NEED(rig_expect(r, 0, "s.0", "", "\"seq\":"));
+        rig_run(r, 3 * RIG_SECOND);
+        NEED(sim_bucket_count(bucket, ".ckpt") > (kind == FIRST ? 0 : checkpoints));
+        if (kind == AFTER_CRASH)
+            restart(0, SIM_END_POWER);
+        NEED(sim_bucket_shows_live_stream(bucket) && rig_await(r, 0, DELETE, "", SUCCESS));
+        rig_run(r, 10 * RIG_SECOND);
+        CU_ASSERT_TRUE(sim_bucket_count(bucket, ".ckpt") > 0 && !sim_bucket_shows_live_stream(bucket));
+        wait_minutes(6);
+        CU_ASSERT_EQUAL(objects(), 0);
+        rig_close(r);
+    }
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_deletion_marks_a_checkpoint_without_a_link),
     UNIT_TEST(a_crash_brings_back_no_uploaded_message_that_a_limit_has_removed),
     UNIT_TEST(a_damaged_manifest_is_replaced_or_named),
     UNIT_TEST(a_deleted_manifest_is_replaced_or_named),
