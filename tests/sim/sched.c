@@ -3,7 +3,11 @@
 #include "sim/sim_heap.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
+
+/* A cluster under the load of a simulation has up to 20,000 events a second. */
+enum { SECOND = 1000000000, STORM_EVENTS = 50000, STORM_SECONDS = 5 };
 
 /* A binary heap ordered by (time, random tie, id). A cancelled event stays in the heap with fn NULL and is
  * dropped when it comes up: cancelling is a search among the pending, which simulations do rarely and over
@@ -22,6 +26,8 @@ struct sched {
     bool shared; /* all sources draw from rng[RNG_CLIENTS] */
     int64_t now;
     uint64_t steps;
+    uint64_t steps_before; /* the present second */
+    unsigned busy_seconds; /* in a row */
     uint64_t next_id;
     struct sched_event *heap;
     size_t count, cap;
@@ -175,6 +181,21 @@ static struct sched_event *peek(struct sched *s)
     return s->count > 0 ? &s->heap[0] : NULL;
 }
 
+/* Servers that answer each other without a pause break no model, so the scheduler has to notice them. */
+static void advance(struct sched *s, int64_t to)
+{
+    if (to / SECOND != s->now / SECOND) {
+        s->busy_seconds = s->steps - s->steps_before > STORM_EVENTS ? s->busy_seconds + 1 : 0;
+        s->steps_before = s->steps;
+    }
+    s->now = to;
+    if (s->busy_seconds < STORM_SECONDS)
+        return;
+    fprintf(stderr, "seed %llu: a storm of events has lasted until second %lld\n",
+            (unsigned long long)s->seed, (long long)(to / SECOND));
+    abort();
+}
+
 bool sched_step(struct sched *s)
 {
     struct sched_event *top = peek(s);
@@ -183,7 +204,7 @@ bool sched_step(struct sched *s)
     struct sched_event ev = *top;
     s->heap[0] = s->heap[--s->count];
     sift_down(s, 0);
-    s->now = ev.at;
+    advance(s, ev.at);
     s->steps++;
     ev.fn(ev.ctx);
     return true;
@@ -200,6 +221,6 @@ uint64_t sched_run_until(struct sched *s, int64_t until, uint64_t max_steps)
         ran++;
     }
     if (ran < max_steps && s->now < until)
-        s->now = until;
+        advance(s, until);
     return ran;
 }

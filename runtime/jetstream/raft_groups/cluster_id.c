@@ -438,6 +438,12 @@ static bool discard_unknown_log(struct js_cluster *c)
     return js_meta_discard(c, NULL);
 }
 
+/* Without an ID, the one member that has not replied yet may be the one with the real volume. */
+static bool is_agreed(const struct js_identity *d, struct census seen)
+{
+    return (d->id != 0 ? seen.quorum_agrees : seen.all_agree) && seen.behind == 0 && !d->kept_out;
+}
+
 bool js_identity_may_join(struct js_cluster *c, bool connected)
 {
     struct js_identity *d = &c->identity;
@@ -446,8 +452,7 @@ bool js_identity_may_join(struct js_cluster *c, bool connected)
     const struct census seen = review(c);
     if (d->join_at == 0 || !connected || d->kept_out || (seen.foreign != NULL && !seen.quorum_possible))
         d->join_at = c->api_loop->now + GRACE;
-    /* Without an ID, the one member that has not replied yet may be the one with the real volume. */
-    bool agreed = (d->id != 0 ? seen.quorum_agrees : seen.all_agree) && seen.behind == 0 && !d->kept_out;
+    bool agreed = is_agreed(d, seen);
     send_hello(c, !agreed);
     return connected && (agreed || c->api_loop->now >= d->join_at) && discard_unknown_log(c);
 }
@@ -495,7 +500,7 @@ bool js_identity_receive(struct js_cluster *c, const struct internal_msg *m)
         yield_if_all_blank(c, &s, members);
     if (c->volumes.is_clone)
         (void)review(c);
-    return d->id != 0 && s.leader == 0 && review(c).quorum_agrees;
+    return d->id != 0 && s.leader == 0 && is_agreed(d, review(c));
 }
 
 static enum raft_place place_of(slice subject)

@@ -233,7 +233,8 @@ void js_identity_close(struct js_cluster *);
 void js_identity_report(const struct js_cluster *);
 /* Returns whether this server may come online, and otherwise requests the others' IDs. */
 bool js_identity_may_join(struct js_cluster *, bool connected);
-/* Handles a hello. Returns true if this server has no leader, and a quorum has stated its ID. */
+/* Handles a hello. Returns true if this server has no leader, and may join without a further request. So a
+ * reply never causes the next request. */
 bool js_identity_receive(struct js_cluster *, const struct internal_msg *);
 /* Sends a hello if the meta group's next message, on that subject, needs one. */
 void js_identity_precede(struct js_cluster *, slice subject);
