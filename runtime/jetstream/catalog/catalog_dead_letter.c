@@ -73,7 +73,7 @@ static bool stored(struct walk *w, const struct meta_stream *s, slice subject)
     const struct subject_mapping republish = {s->config.republish.src, s->config.republish.dest};
     bool matched;
     if ((s == w->origin && is_consumed(w->consumer, subject)) ||
-        (s->config.has_republish && transformed(w, s, republish, subject, published, &matched)))
+        (stream_config_republishes(&s->config) && transformed(w, s, republish, subject, published, &matched)))
         return true;
     for (size_t i = 0; i < s->account->streams.count; i++) {
         const struct meta_stream *to = stream_at(s->account, i);

@@ -122,6 +122,12 @@ static inline const struct stream_source *stream_config_source(const struct stre
     return &((const struct stream_source *)c->sources.items)[i];
 }
 
+/* A `republish` without a destination is valid, and publishes nothing. */
+static inline bool stream_config_republishes(const struct stream_config *c)
+{
+    return c->has_republish && c->republish.dest.len > 0;
+}
+
 /* The JSON tables, for use inside other documents (config/document.h). */
 extern const struct codec_json_table stream_config_table;
 extern const struct codec_json_table stream_source_table;

@@ -17,9 +17,10 @@ bool mappings_make(struct mappings *m, const struct stream_config *c)
     if (c->has_subject_transform)
         m->input = transform_new(c->subject_transform.src, c->subject_transform.dest, TRANSFORM_ANY, why,
                                  sizeof(why));
-    if (c->has_republish)
+    if (stream_config_republishes(c))
         m->republish = transform_new(c->republish.src, c->republish.dest, TRANSFORM_ANY, why, sizeof(why));
-    if ((m->input != NULL || !c->has_subject_transform) && (m->republish != NULL || !c->has_republish))
+    if ((m->input != NULL || !c->has_subject_transform) &&
+        (m->republish != NULL || !stream_config_republishes(c)))
         return true;
     mappings_free(m);
     return false;

@@ -219,7 +219,8 @@ const struct production program_grammar[] = {
     {"markers", 1, "", "'subject_delete_marker_ttl':" HOUR},
     {"markers", 2, "timers", "'subject_delete_marker_ttl':(37|37|97)" SECONDS},
     {"transform", 1, "", "'subject_transform':{('src':'^.c.x','dest':'^.a.x'|'src':'^.b.*','dest':'^.c.$1')}"},
-    {"republish", 1, "", "'republish':{'src':'^.(>|a.>)','dest':'r.>',(||'headers_only':true)}"},
+    {"republish", 7, "", "'republish':{'src':'^.(>|a.>)','dest':'r.>',(||'headers_only':true)}"},
+    {"republish", 1, "", "'republish':{(|'src':'^.a.>')}"},
     {"tier", 1, "", "'midge.tier.upload_interval':'300ms',"
                     "('midge.tier.local_bytes':'(0|0|20000)'|'midge.tier.local_age':'500ms')"},
 
