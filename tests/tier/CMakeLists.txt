@@ -24,6 +24,7 @@ endforeach()
 midge_client_test(tier_mock node tests/tier/mock.mjs)
 if(NOT MIDGE_SANITIZE)
     midge_client_test(tier_subjects node tests/tier/subjects.mjs 10000000 1)
+    set_tests_properties(client_tier_subjects PROPERTIES RUN_SERIAL ON) # It keeps two processors busy.
 endif()
 
 # The other tests of real servers publish with libnats.
