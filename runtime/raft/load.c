@@ -36,7 +36,8 @@ struct raft *raft_new(const struct raft_config *config, const struct raft_stored
     r->vote = RAFT_BUG(RAFT_BUG_FORGET_VOTE) ? 0 : s->vote;
     r->snapshot = (struct raft_pos){s->snapshot_term, s->snapshot_index};
     raft_map_reset(&r->log, s->snapshot_index, s->snapshot_term);
-    r->commit = r->hcommit = r->handed = config->learner ? 0 : s->snapshot_index;
+    r->commit = r->handed = config->learner ? 0 : s->snapshot_index;
+    r->hcommit = s->snapshot_index; /* A learner's snapshot is committed too, and can reveal a rollback. */
     if (s->commit > r->hcommit)
         r->hcommit = s->commit; /* START cuts it down to what is there */
     if (!config->volatile_log)

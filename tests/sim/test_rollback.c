@@ -337,6 +337,7 @@ static void snapshots_around_a_move_lose_nothing(void)
     CU_ASSERT_PTR_NULL(
         snapshot_sim(1596, NULL)); /* An empty member opens before it learns of the move's end. */
     CU_ASSERT_PTR_NULL(snapshot_sim(2004, NULL)); /* No snapshot has the only copy, and the info says so. */
+    CU_ASSERT_PTR_NULL(snapshot_sim(9080700, NULL)); /* The new member has only a snapshot of the lost log. */
 }
 
 /* The meta leader saves no snapshot, so a restored server gets its assignments from the log. */
