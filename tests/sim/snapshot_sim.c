@@ -99,14 +99,27 @@ static bool await_settled(struct run *r, bool *asks)
     return false;
 }
 
+static bool is_set_aside(struct run *r, const char *text)
+{
+    bool found = false;
+    for (unsigned i = 0; i < SERVERS; i++)
+        found |= volume_has(r->rig.servers[i], "/data/jetstream/A/set-aside", text);
+    return found;
+}
+
+/* The known limit of a stream that was scaled down to one replica. No epoch shows how far the consumer's
+ * position is valid after its stream has left the group, so keeping it could skip messages. */
+static bool has_set_aside_its_only_state(struct run *r)
+{
+    return rig_expect(&r->rig, 0, "$JS.API.STREAM.INFO.S", "", "\"num_replicas\":1,") &&
+           is_set_aside(r, "\"durable_name\":\"C\"");
+}
+
 /* The known limit of a stream that had one replica. The rig's last reply must be the stream's info. */
 static bool is_reported_loss(struct run *r)
 {
-    bool is_set_aside = false;
-    for (unsigned i = 0; i < SERVERS; i++)
-        is_set_aside |= volume_has(r->rig.servers[i], "/data/jetstream/A/set-aside", LAST_MESSAGE);
     return r->replicas == 1 && strstr(r->rig.reply, "\"lost\":{\"msgs\":[1,2,3,4,5,6,7,8,9,10]") != NULL &&
-           is_set_aside == r->has_copy;
+           is_set_aside(r, LAST_MESSAGE) == r->has_copy;
 }
 
 static const char *play(struct run *r)
@@ -122,7 +135,7 @@ static const char *play(struct run *r)
             return is_reported_loss(r) ? NULL : "messages are missing";
         if (!rig_await(rig, 0, "$JS.API.CONSUMER.INFO.S.C", "", "\"num_pending\""))
             return "the consumer has no leader";
-        if (r->replicas > 1 && !rig_has_acked(rig, "C", ACKED))
+        if (r->replicas > 1 && !rig_has_acked(rig, "C", ACKED) && !has_set_aside_its_only_state(r))
             return "acks are forgotten";
     } else if (!asks || r->replicas > 1) {
         return "the cluster does not settle";
