@@ -37,8 +37,14 @@ set(MIDGE_TSAN_TESTS
 # A test that computes takes most of a processor's share, so that a waiting test fits beside two of them.
 set(MIDGE_COMPUTING_SHARE 13)
 
+# Each test program that computes also takes one of the resources "cpus". A simulation reads no real clock, so it runs
+# at a low priority in the time that waiting servers leave, and takes one unit. Sanitized servers leave no such time,
+# and a long test would reach its timeout that way.
+set(MIDGE_TEST_PROGRAMS "test_.*" "fuzz_.*")
+set(MIDGE_SIMULATION_NICE 4)
+
 # Long tests start early. A new build directory has no times from an earlier run, and would end with one of them alone.
-set(MIDGE_LONG_TESTS "commands" "test_(growth|history_program.*|mqtt_sim.*|raft_sim_bugs|store_tool|volumes)")
+set(MIDGE_LONG_TESTS "commands" "test_(growth|history_program.*|mqtt_sim.*|raft_sim_bugs|store_tool)")
 
 # Tests that mostly wait for up to three servers, and their share of the budget.
 set(MIDGE_WAITING_TESTS
@@ -61,8 +67,15 @@ endfunction()
 # ENVIRONMENT_MODIFICATION and LABELS instead of replacing them.
 function(midge_add_test name program)
     set(command ${program})
+    set(share ${MIDGE_COMPUTING_SHARE})
+    midge_is_listed(${name} MIDGE_TEST_PROGRAMS is_program)
+    midge_is_listed(${name} MIDGE_LONG_TESTS is_long)
     if(program STREQUAL "node")
         set(command tests/needs.sh node)
+    elseif(is_program AND TARGET ${program} AND CMAKE_CURRENT_SOURCE_DIR MATCHES "/tests/sim$"
+            AND NOT MIDGE_SANITIZE AND NOT is_long)
+        set(command nice -n ${MIDGE_SIMULATION_NICE} $<TARGET_FILE:${program}>)
+        set(share 1)
     endif()
     add_test(NAME ${name} COMMAND ${command} ${ARGN} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
     midge_is_listed(${name} MIDGE_SOAK_TESTS in_soak)
@@ -88,10 +101,11 @@ function(midge_add_test name program)
     endif()
     if(waits)
         set_tests_properties(${name} PROPERTIES PROCESSORS ${MIDGE_WAITING_SHARE})
+    elseif(is_program)
+        set_tests_properties(${name} PROPERTIES PROCESSORS ${share} RESOURCE_GROUPS cpus:1)
     else()
-        set_tests_properties(${name} PROPERTIES PROCESSORS ${MIDGE_COMPUTING_SHARE})
+        set_tests_properties(${name} PROPERTIES PROCESSORS ${share})
     endif()
-    midge_is_listed(${name} MIDGE_LONG_TESTS is_long)
     if(is_long)
         set_tests_properties(${name} PROPERTIES COST 500)
     endif()

@@ -9,6 +9,7 @@ After the run, each failed test is repeated alone. That shows whether it depends
 result. The last line is "N passed, N failed[, N skipped]", and the exit status is 1 after any failure.
 """
 import dataclasses
+import json
 import os
 import pathlib
 import re
@@ -122,6 +123,14 @@ def count(results: list[Result]) -> tuple[int, int, int]:
     return passed, failed, skipped
 
 
+def budget_options(directory: pathlib.Path, budget: int) -> list[str]:
+    """Returns CTest's options for the budget, and for the processors that it stands for."""
+    path = directory / "test_resources.json"
+    cpus = [{"id": "0", "slots": max(1, round(budget / PROCESSES_PER_CPU))}]
+    path.write_text(json.dumps({"version": {"major": 1, "minor": 0}, "local": [{"cpus": cpus}]}))
+    return ["-j", str(budget), "--resource-spec-file", str(path)]
+
+
 def main() -> int:
     directory, options = pathlib.Path(sys.argv[1]).resolve(), sys.argv[2:]
     env = {"ASAN_OPTIONS": "detect_leaks=1:abort_on_error=0", "UBSAN_OPTIONS": "print_stacktrace=1",
@@ -130,8 +139,8 @@ def main() -> int:
     if go and not shutil.which(go):
         print(f"NATS_SERVER names no program: {go}")
         return 1
-    budget = env.get("TEST_JOBS") or str(len(os.sched_getaffinity(0)) * PROCESSES_PER_CPU)
-    status, results = run_ctest(directory, ["-j", budget, *options], "results.xml", env)
+    budget = int(env.get("TEST_JOBS") or len(os.sched_getaffinity(0)) * PROCESSES_PER_CPU)
+    status, results = run_ctest(directory, [*budget_options(directory, budget), *options], "results.xml", env)
     if not results:
         print("no test ran")
         return 1

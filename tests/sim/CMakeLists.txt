@@ -135,7 +135,7 @@ endforeach()
 midge_test(test_history_programs test_history_programs.c)
 target_link_libraries(test_history_programs PRIVATE midge-history midge-sim-alloc)
 target_compile_definitions(test_history_programs PRIVATE PROGRAM_SEEDS=$<IF:$<BOOL:${MIDGE_SANITIZE}>,6,40>
-    ALLOCATION_STEP=$<IF:$<BOOL:${MIDGE_SANITIZE}>,12,1>)
+    ALLOCATION_STEP=$<IF:$<BOOL:${MIDGE_SANITIZE}>,12,1> SCHEDULES=$<IF:$<BOOL:${MIDGE_SANITIZE}>,1,3>)
 if(NOT MIDGE_SANITIZE) # it checks the generator, and no result of the server
     midge_warnings_for(test_history_grammar.c)
     midge_test(test_history_grammar test_history_grammar.c)

@@ -8,7 +8,7 @@
 
 #define SCRIPTS "tests/sim/history/scripts/"
 
-enum { SCHEDULES = 3, ALLOCATIONS = 96, ATTEMPTS_TO_SHOW = 400 };
+enum { ALLOCATIONS = 96, ATTEMPTS_TO_SHOW = 400 };
 
 static void programs_pass_on_one_server(void)
 {
