@@ -2,6 +2,7 @@
  * nothing new. planned_sim.h covers the handovers that succeed. All times are virtual. */
 #include "sim/cluster_rig.h"
 #include "sim/sim_server_private.h"
+#include "sim/rig_consumers.h"
 #include "unit.h"
 
 #define INFO "$JS.API.STREAM.INFO.S"
@@ -476,7 +477,34 @@ static void a_durable_with_one_replica_stays_and_is_listed(void)
     rig_close(&rig);
 }
 
+/* The info waits for the stream's leader, while the consumer gets a new engine on the same server. */
+static void a_waiting_info_outlasts_the_scaling_of_its_consumer(void)
+{
+    rig_open(&rig, 1, 3, "");
+    CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3") && rig_add_durable(&rig, "C", 3) &&
+                    rig_lead_meta(&rig, 0) && rig_lead(&rig, 1) && rig_lead_consumer(&rig, 2, "C"));
+    rig_run(&rig, 3 * RIG_SECOND);
+    struct sim_client *c = rig_client(&rig, 2, false);
+    rig_stall(&rig, 2, 1, true);
+    const char *update = "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"ack_policy\":"
+                         "\"explicit\",\"num_replicas\":1}}";
+    sim_client_send(rig_client(&rig, 0, false), "PUB $JS.API.CONSUMER.CREATE.S.C unread %zu\r\n%s\r\n",
+                    strlen(update), update);
+    unsigned requests = 0, replies = 0;
+    for (; requests < 10; requests++) {
+        sim_client_send(c, "PUB $JS.API.CONSUMER.INFO.S.C _A.1 0\r\n\r\n");
+        rig_run(&rig, 100 * RIG_MS);
+    }
+    rig_stall(&rig, 2, 1, false);
+    rig_run(&rig, 4 * RIG_SECOND);
+    for (const char *at = sim_client_text(c); (at = strstr(at, "\"num_pending\"")) != NULL; at++)
+        replies++;
+    CU_ASSERT_EQUAL(replies, requests);
+    rig_close(&rig);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_waiting_info_outlasts_the_scaling_of_its_consumer),
     UNIT_TEST(requests_wait_for_an_election),
     UNIT_TEST(requests_fail_before_their_clients_give_up),
     UNIT_TEST(an_info_that_meets_the_creation_gets_a_reply),

@@ -187,8 +187,8 @@ void hosted_consumer_when_counted(struct hosted_consumer *c, struct consumer_wai
     uint8_t number[8];
     put_u64(number, ++c->asked);
     const struct stream_message m = {.subject = consumer_name(c->engine), .data = slice_make(number, 8)};
-    w->number = replica_defer_read(c->stream, &m, count_late) ? c->asked : 0;
-    w->next = c->waiters;
+    bool defers = replica_defer_read(c->stream, &m, count_late);
+    *w = (struct consumer_waiter){.next = c->waiters, .number = defers ? c->asked : 0, .fn = w->fn};
     c->waiters = w;
     call_waiters_if_counted(c);
 }
