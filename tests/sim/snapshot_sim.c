@@ -131,6 +131,8 @@ static const char *play(struct run *r)
     change_and_take_snapshots(r);
     restart_all(r, true);
     if (await_settled(r, &asks)) {
+        if (strstr(rig->reply, "\"last_ts\":\"2026-01-01T") == NULL)
+            return "the last message has a wrong time";
         if (!rig_expect(rig, 0, "$JS.API.STREAM.INFO.S", "", text_of("\"messages\":%d,", MESSAGES)))
             return is_reported_loss(r) ? NULL : "messages are missing";
         if (!rig_await(rig, 0, "$JS.API.CONSUMER.INFO.S.C", "", "\"num_pending\""))

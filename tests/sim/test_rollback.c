@@ -338,6 +338,8 @@ static void snapshots_around_a_move_lose_nothing(void)
         snapshot_sim(1596, NULL)); /* An empty member opens before it learns of the move's end. */
     CU_ASSERT_PTR_NULL(snapshot_sim(2004, NULL)); /* No snapshot has the only copy, and the info says so. */
     CU_ASSERT_PTR_NULL(snapshot_sim(9080700, NULL)); /* The new member has only a snapshot of the lost log. */
+    CU_ASSERT_PTR_NULL(snapshot_sim(9100331, NULL)); /* A consumer changes its group while a reply waits. */
+    CU_ASSERT_PTR_NULL(snapshot_sim(9200112, NULL)); /* A catch-up that nobody can serve is given up. */
 }
 
 /* The meta leader saves no snapshot, so a restored server gets its assignments from the log. */

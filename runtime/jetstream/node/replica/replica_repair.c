@@ -227,7 +227,7 @@ static void end_stuck_catchup(struct replica_repair *r, const struct repair_view
         r->stuck_since = v->now;
         r->stuck_at = st.last;
     } else if (v->now - r->stuck_since >= CATCHUP_STUCK && nobody_can_serve(r, v)) {
-        stream_group_abandon_catchup(r->reads->engine, v->wall);
+        stream_group_abandon_catchup(r->reads->engine, v->now);
     }
 }
 
