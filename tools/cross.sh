@@ -44,7 +44,8 @@ for arch; do
     for test in "${unit_tests[@]}"; do run "$test" timeout 1800 "$qemu" "$dir/tests/$test"; done
     scenarios() { "$runner" --server "$dir/midge" --loops 2 --certs build/static/certs "$@"; }
     run jetstream scenarios tests/scenarios/jetstream/{publish,pull,acks,gets,restart,retention}.scn
-    run tls scenarios tests/scenarios/client/tls.scn
+    # Many emulated handshakes at once would exceed the TLS timeout.
+    run tls scenarios --jobs "$(nproc)" tests/scenarios/client/tls.scn
     run stores-with-amd64 scenarios --other build/static/amd64/static/midge tests/scenarios/fabric/swap.scn
 done
 echo "$passed passed, $failed failed"
