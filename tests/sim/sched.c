@@ -26,8 +26,8 @@ struct sched {
     bool shared; /* all sources draw from rng[RNG_CLIENTS] */
     int64_t now;
     uint64_t steps;
-    uint64_t steps_before; /* the present second */
-    unsigned busy_seconds; /* in a row */
+    uint64_t steps_before; /* `steps` when the present second began */
+    unsigned busy_seconds; /* seconds in a row with more than STORM_EVENTS */
     uint64_t next_id;
     struct sched_event *heap;
     size_t count, cap;

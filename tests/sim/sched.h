@@ -4,7 +4,7 @@
  * same moment run in an order drawn from the seed, so that one seed is one exact history and many seeds are
  * many interleavings. Each source of chance has a generator of its own, so one more draw by one source leaves
  * the numbers of the others as they were. Single-threaded; nothing here reads a real clock. Times are
- * nanoseconds from 0. */
+ * nanoseconds from 0. The scheduler aborts the program after a lasting storm of events. */
 #ifndef SIM_SCHED_H
 #define SIM_SCHED_H
 
