@@ -31,8 +31,8 @@ midge_client_test(js_faults_large node tests/clients/faults.mjs 12 1 16000)
 foreach(test mosquitto browser)
     midge_client_test(${test} node tests/clients/${test}.mjs)
 endforeach()
-foreach(test accounts backup buckets callout dashboard differences guards keys keys_guards monitoring mqtt ocsp origin pipeline replace
-             resolvers rolling sourcing streams system_replies watching)
+foreach(test accounts backup buckets callout dashboard differences guards keys keys_guards loops monitoring mqtt ocsp origin pipeline
+             replace resolvers rolling sourcing streams system_replies watching)
     midge_client_test(js_${test} node tests/clients/${test}.mjs)
 endforeach()
 set_tests_properties(client_js_monitoring client_js_dashboard PROPERTIES TIMEOUT 600)

@@ -114,6 +114,32 @@ ON_BOTH(a_republished_part_of_a_batch_is_stored)
     CU_ASSERT(says(INFO "R", "", "'messages':1,"));
 }
 
+ON_BOTH(a_republish_loop_ends)
+{
+    create('S', ",'max_msgs':30,'republish':{'src':'*.self','dest':'$1.self'}");
+    create('A', ",'max_msgs':30,'republish':{'src':'a.>','dest':'b.x.>','headers_only':true}");
+    create('B', ",'max_msgs':30,'republish':{'src':'b.>','dest':'a.>'}");
+    for (int round = 1; round <= 2; round++) {
+        publish("s.self", "A: b");
+        publish("a.x", "A: b");
+        rig_run(&rig, RIG_SECOND);
+        CU_ASSERT(says(INFO "S", "", text("'last_seq':%d,", 9 * round)));
+        CU_ASSERT(says(INFO "A", "", text("'last_seq':%d,", 9 * round)));
+        CU_ASSERT(says(INFO "B", "", text("'last_seq':%d,", 8 * round)));
+        crash();
+    }
+}
+
+ON_BOTH(a_job_that_a_client_retries_often_is_republished)
+{
+#define THRICE(x) x x x
+    static const char hdr[] = "NATS/1.0\r\n" THRICE(THRICE("Nats-Stream: S\r\n")) "\r\n";
+    create('R', "");
+    create('S', ",'republish':{'src':'s.a','dest':'r.a'}");
+    sim_client_send(rig.clients[0][0], "HPUB s.a ack %zu %zu\r\n%s\r\n", strlen(hdr), strlen(hdr), hdr);
+    CU_ASSERT(says(INFO "R", "", "'messages':1,"));
+}
+
 ON_BOTH(a_large_job_keeps_its_reason_and_is_redriven)
 {
     create('S', QUEUE ",'max_msg_size':1024");
@@ -378,6 +404,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(an_update_warns_that_consumers_keep_their_settings),
     UNIT_TEST(no_copy_keeps_a_condition_or_a_batch),
     UNIT_TEST(a_republished_part_of_a_batch_is_stored),
+    UNIT_TEST(a_republish_loop_ends),
+    UNIT_TEST(a_job_that_a_client_retries_often_is_republished),
     UNIT_TEST(a_large_job_keeps_its_reason_and_is_redriven),
     UNIT_TEST(a_schedule_outlasts_a_redrive_and_fires_once),
     UNIT_TEST(a_cancelled_schedule_stays_cancelled),

@@ -2,6 +2,7 @@
 #include "base/log.h"
 #include "jetstream/consumer/dead_copy.h"
 #include "jetstream/source/source_private.h"
+#include "jetstream/stream/loops.h"
 
 #include <inttypes.h>
 #include <midge/ack.h>
@@ -107,6 +108,7 @@ static enum stream_applied store(struct upstream *in, const struct codec_ack_rep
     if (!stream_keeps_up(s->options.stream, l->hdr.len + l->data.len))
         return STREAM_LATER;
     warn_of_dead_letter(in, l->hdr);
+    loop_check_source(s->options.stream, l->hdr, now);
     enum copy_kind kind = mirror ? COPY_MIRROR : COPY_SOURCE;
     slice hdr = without_foreign(s, kind, l->hdr);
     struct origin_times times = {0};

@@ -5,6 +5,7 @@
 #include "store/match_ends.h"
 #include "codec/sink.h"
 #include "jetstream/consumer/dead_copy.h"
+#include "jetstream/stream/loops.h"
 
 #include <inttypes.h>
 #include <midge/headers.h>
@@ -294,7 +295,7 @@ static enum stream_applied store_it(struct stream *s, struct incoming *d, int64_
     rc = roll_up(s, d, *seq);
     if (rc != STORE_OK)
         return not_stored(s, d, rc);
-    if (copied)
+    if (copied && !loop_ends_republish(s, &d->entry->message, now))
         republish(s, copy_to, &(struct store_msg){*seq, d->ts, d->subject, d->hdr, d->data}, last);
     reply_puback(d, *seq, false);
     return STREAM_APPLIED;

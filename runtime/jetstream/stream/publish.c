@@ -5,6 +5,7 @@
 #include "jetstream/consumer/dead_copy.h"
 
 #include "account/reply_prefix.h"
+#include "jetstream/stream/loops.h"
 #include "jetstream/stream/republished.h"
 #include "store/room.h"
 #include "tier/tier.h"
@@ -299,6 +300,7 @@ static bool route_publish(struct stream *s, const struct stream_publish *p, int6
 
 bool stream_publish(struct stream *s, const struct stream_publish *p, int64_t now)
 {
+    loop_check_delivery(s, &p->message, now);
     if (p->message.hdr.len == 0)
         return route_publish(s, p, now);
     struct stream_publish copy = *p;

@@ -98,6 +98,7 @@ const struct production program_grammar[] = {
     {"opening", 90, "", "consumer S.C0 durable {&consumer};"},
 
     {"closing", 100, "timers", "tick S - {};"},
+    {"closing", 100, "republish", "publish R each [{'subject':'r.loop'}];"},
     {"closing", 100, "", "~event;read S - {};"},
     /* Each replica leads in turn, and so shows all that it has. */
     {"closing", 100, "cluster", "event S step_down {'server':'follower'};read S - {};"},
@@ -259,6 +260,7 @@ const struct production program_grammar[] = {
     {"copy", 60, "rollup", "'allow_rollup_hdrs':true"},
     {"copy", 60, "ttl", "'allow_msg_ttl':true"},
     {"listener", 70, "counter", "'allow_msg_counter':true"},
+    {"listener", 40, "", "'republish':{'src':'*.loop','dest':'$1.loop'}"},
     {"listener", 40, "atomic", "'allow_atomic':true"},
     {"listener", 40, "rollup", "'allow_rollup_hdrs':true"},
     {"listener", 40, "ttl", "'allow_msg_ttl':true"},

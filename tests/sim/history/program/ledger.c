@@ -239,7 +239,8 @@ void ledger_served(struct world *w, const struct stream_view *s, struct stored *
     struct json *shown = message_decoded(message);
     if (json_get(shown, "Nats-Marker-Reason") != NULL)
         run_remark(w->run, text_of("%s has new markers", s->name));
-    if (json_is_at(shown, "Nats-Stream", s->name)) /* No program republishes into the same stream. */
+    /* Only this subject is republished into its own stream. If that loop did not end, no rest would come. */
+    if (json_is_at(shown, "Nats-Stream", s->name) && !json_is_at(shown, "subject", "r.loop"))
         report(w, s, "looped", m);
     const char *published = json_text_at(m->shown, "data"); /* a counter is published without data */
     if (m->digest != 0 || (published[0] != '\0' && !json_is_at(shown, "data", published)) ||
