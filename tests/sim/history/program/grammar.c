@@ -89,7 +89,7 @@ const struct production program_grammar[] = {
     {"opening", 100, "", "stream S ~replicas {&origin};"},
     {"opening", 100, "second_origin", "stream T ~replicas {&origin};"},
     {"opening", 90, "dead", "~dead_stream;"},
-    {"opening", 100, "republish", "stream R ~replicas {'subjects':['r.>'],~window,&listener};"},
+    {"opening", 100, "republish", "stream R ~replicas {'subjects':['r.>'],~window,&loop,&listener};"},
     {"opening", 60, "mirror", "~mirror_stream;"},
     {"opening", 100, "own_feeder", "consumer S.JS_FEEDER durable {'ack_policy':'flow_control','deliver_subject':'feed',"
                                    "'flow_control':true,'idle_heartbeat':1" SECONDS "};"},
@@ -259,8 +259,8 @@ const struct production program_grammar[] = {
     {"copy", 30, "limits", "~limit"},
     {"copy", 60, "rollup", "'allow_rollup_hdrs':true"},
     {"copy", 60, "ttl", "'allow_msg_ttl':true"},
+    {"loop", 40, "", "'republish':{'src':'*.loop','dest':'$1.loop'}"},
     {"listener", 70, "counter", "'allow_msg_counter':true"},
-    {"listener", 40, "", "'republish':{'src':'*.loop','dest':'$1.loop'}"},
     {"listener", 40, "atomic", "'allow_atomic':true"},
     {"listener", 40, "rollup", "'allow_rollup_hdrs':true"},
     {"listener", 40, "ttl", "'allow_msg_ttl':true"},

@@ -228,6 +228,17 @@ void ledger_update(struct world *w, struct stream_view *s)
     s->seen_through = last;
 }
 
+/* A program publishes one message that returns to its stream, and that loop must end after eight rounds. */
+static bool has_looped(const struct stream_view *s, const struct stored *m, const struct json *shown)
+{
+    unsigned earlier = 0;
+    if (!json_is_at(shown, "Nats-Stream", s->name))
+        return false;
+    for (unsigned i = 0; i < s->count && s->messages[i].seq < m->seq; i++)
+        earlier += json_is_at(s->messages[i].shown, "subject", "r.loop");
+    return earlier > 8 || !json_is_at(shown, "subject", "r.loop");
+}
+
 void ledger_served(struct world *w, const struct stream_view *s, struct stored *m, const struct json *message)
 {
     struct js_time time = {0};
@@ -239,8 +250,7 @@ void ledger_served(struct world *w, const struct stream_view *s, struct stored *
     struct json *shown = message_decoded(message);
     if (json_get(shown, "Nats-Marker-Reason") != NULL)
         run_remark(w->run, text_of("%s has new markers", s->name));
-    /* Only this subject is republished into its own stream. If that loop did not end, no rest would come. */
-    if (json_is_at(shown, "Nats-Stream", s->name) && !json_is_at(shown, "subject", "r.loop"))
+    if (has_looped(s, m, shown))
         report(w, s, "looped", m);
     const char *published = json_text_at(m->shown, "data"); /* a counter is published without data */
     if (m->digest != 0 || (published[0] != '\0' && !json_is_at(shown, "data", published)) ||
