@@ -59,8 +59,12 @@ await runAll({
 
     async 'a crowded manifest merges full segments in pairs'() {
         const [SEGMENTS, COUNT, SIZE] = [200000, 16000, 16384];
-        const { peer, nc, last } = await open(SEGMENTS, 52, '5s');
+        // An interval that ended during the publishes would make a partial segment, and so other pairs.
+        const { peer, nc, last } = await open(SEGMENTS, 52, '1h');
         await succeeds(libnats([peer], 'S', 'publish', COUNT, SIZE));
+        const { config } = await api(nc, 'INFO');
+        config.metadata['midge.tier.upload_interval'] = '5s';
+        assert.equal((await api(nc, 'UPDATE', config)).error, undefined);
         await reaches(nc, 'eight segments are merged', (tier) => tier.local_bytes === 0 && tier.segments <= SEGMENTS + 5);
         await hasUploaded(peer, last + COUNT);
         for (let n = 1; n <= COUNT; n += 61) { // libnats_load.c makes these bytes.
