@@ -161,6 +161,28 @@ static bool wins_booting(struct raft *r, const struct tally *t)
             raft_roster_voted(r));
 }
 
+static bool is_assigned(const struct raft *r, raft_id id)
+{
+    for (size_t i = 0; i < RAFT_ASSIGNED_MAX; i++) {
+        if (r->cfg.assignment.servers[i] == id)
+            return true;
+    }
+    return false;
+}
+
+/* Counts the servers besides a voter that have voted or abstained. In a group of two, a member is among them
+ * only if the candidate is being removed. */
+static uint32_t replies_besides(const struct raft *r, const struct raft_peer *voter)
+{
+    uint32_t replies = 0;
+    for (size_t i = 0; i < r->peer_count; i++) {
+        const struct raft_peer *p = &r->peers[i];
+        if (p != voter && (p->voted || p->abstains))
+            replies += !raft_is_member(r, p->id) || is_assigned(r, p->id);
+    }
+    return replies;
+}
+
 /* Returns whether a quorum may have committed entries that this candidate lacks, although all its members
  * have voted for it:
  *
@@ -170,18 +192,16 @@ static bool wins_booting(struct raft *r, const struct tally *t)
  *    such quorum has another member that this candidate knows. */
 static bool may_lack_commits(const struct raft *r)
 {
-    uint32_t lost = 0, others = 0, replied = 0;
+    uint32_t lost = 0;
     for (size_t i = 0; i < r->peer_count; i++) {
         const struct raft_peer *p = &r->peers[i];
-        if (!raft_is_member(r, p->id)) {
-            replied += p->voted || p->abstains;
-        } else if (p->voted && p->empty) {
-            lost += p->lost_copy;
-            others = p->others;
-        }
+        if (!raft_is_member(r, p->id) || !p->voted || !p->empty)
+            continue;
+        if (raft_members_now(&r->members)->count == 2 && replies_besides(r, p) < p->others)
+            return true;
+        lost += p->lost_copy;
     }
-    return (r->log.last == 0 && lost >= r->quorum && !r->cfg.assignment.may_begin_again) ||
-           (raft_members_now(&r->members)->count == 2 && replied < others);
+    return r->log.last == 0 && lost >= r->quorum && !r->cfg.assignment.may_begin_again;
 }
 
 /* "If votes received from majority of servers: become leader." Votes of members that may have forgotten

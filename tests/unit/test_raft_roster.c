@@ -81,6 +81,24 @@ static void an_empty_vote_in_a_pair_waits_for_the_other_assigned_servers(void)
     probe_free(p);
 }
 
+/* "A" has the best log, but is no member by it. */
+static void a_former_member_counts_the_vote_of_each_assigned_member(void)
+{
+    for (const char *third = "CD"; *third != '\0'; third++) {
+        const struct raft_assignment assigned = {.servers = {probe_id('A'), probe_id('B'), probe_id(*third)}};
+        struct probe *p = restarted("BC", NULL, 2, false);
+        go_online(p);
+        probe_step(p, (struct raft_event){.type = RAFT_EV_ASSIGNMENT, .assignment = &assigned});
+        probe_vote_request(p, 2, 1, 1, 'C');
+        CU_ASSERT(!wins_with(p, ""));
+        reply(p, (struct raft_vote_response){
+                     .peer = probe_id('B'), .granted = true, .empty = true, .others = 1});
+        reply(p, (struct raft_vote_response){.peer = probe_id('C'), .granted = true});
+        CU_ASSERT_EQUAL(probe_status(p).role, *third == 'C' ? RAFT_LEADER : RAFT_CANDIDATE);
+        probe_free(p);
+    }
+}
+
 static void only_a_server_that_is_no_member_abstains(void)
 {
     for (int is_member = 0; is_member < 2; is_member++) {
@@ -207,6 +225,7 @@ static void an_operator_may_give_the_others_up(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(a_third_member_counts_only_with_the_entry_that_adds_it),
     UNIT_TEST(an_empty_vote_in_a_pair_waits_for_the_other_assigned_servers),
+    UNIT_TEST(a_former_member_counts_the_vote_of_each_assigned_member),
     UNIT_TEST(only_a_server_that_is_no_member_abstains),
     UNIT_TEST(the_first_member_does_not_lead_alone_again),
     UNIT_TEST(nor_with_a_second_that_lags),
