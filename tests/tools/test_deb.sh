@@ -16,7 +16,8 @@ export DIST_DIR=$work
 
 check 'the packages are made' tools/deb.sh BUILD="$build" >"$work/list"
 server=$(ls "$work"/midge_*.deb) library=$(ls "$work"/libmidge-codec[0-9]*.deb) headers=$(ls "$work"/libmidge-codec-dev_*.deb)
-has() { dpkg-deb -c "$1" | awk '{ print $6 }' | grep -qx "\./$2"; }
+# With -q, grep would end a pipeline early, and SIGPIPE would fail it.
+has() { dpkg-deb -c "$1" | awk '{ print $6 }' | grep -x "\./$2" >/dev/null; }
 for file in usr/bin/midge usr/bin/midge-store etc/midge/midge.conf lib/systemd/system/midge.service usr/lib/sysusers.d/midge.conf \
     usr/share/man/man1/midge.1.gz usr/share/bash-completion/completions/midge usr/share/zsh/vendor-completions/_midge \
     usr/share/fish/vendor_completions.d/midge.fish usr/share/doc/midge/operations.md \
@@ -36,9 +37,9 @@ check 'C and C++ programs embed the packaged server' embeds
 check "the library's package is named after its SONAME" has "$library" "usr/lib/.*libmidge-codec\.so\.$(dpkg-deb -f "$library" Package | tr -dc 0-9)"
 dpkg-deb -x "$library" "$work/codec" && dpkg-deb -x "$headers" "$work/codec"
 check_consumer 'the codec packages' "$work/consumer" -DCMAKE_PREFIX_PATH="$work/codec/usr"
-names_program() { dpkg-deb --fsys-tarfile "$server" | tar -xO ./lib/systemd/system/midge.service | grep -q '^ExecStart=/usr/bin/midge -c /etc/midge/midge.conf$'; }
+names_program() { dpkg-deb --fsys-tarfile "$server" | tar -xO ./lib/systemd/system/midge.service | grep '^ExecStart=/usr/bin/midge -c /etc/midge/midge.conf$' >/dev/null; }
 check 'the unit starts what the package has' names_program
-no_libsystemd() { ! dpkg-deb -f "$server" Depends | grep -q libsystemd; }
+no_libsystemd() { ! dpkg-deb -f "$server" Depends | grep libsystemd >/dev/null; }
 check 'the server does not need libsystemd' no_libsystemd
 is_valid() { "$build/midge" -t -c cmake/package/midge.conf 2>"$work/err" || ! cat "$work/err"; }
 check 'its configuration is valid' is_valid
