@@ -43,6 +43,7 @@ struct program {
     char **argv; /* without secrets */
     struct env *env;
     struct log *log;
+    atomic_bool ready; /* the start has ended, so the server may be reloaded */
     struct server *server;
     pthread_t main_thread;
     atomic_bool ended; /* the server by itself, with exit_code */
@@ -105,8 +106,10 @@ static struct options *load(struct program *p, bool strict)
 
 static void on_ready(void *ctx)
 {
-    (void)ctx;
+    struct program *p = ctx;
     service_ready();
+    atomic_store(&p->ready, true);
+    pthread_kill(p->main_thread, SIGNAL_DONE);
 }
 
 static void on_done(void *ctx, int exit_code)
@@ -262,7 +265,7 @@ static void answer_calls(struct program *p)
 /* false: time to end. */
 static bool on_signal(struct program *p, int sig)
 {
-    if (sig == SIGNAL_DONE && !atomic_load(&p->ended))
+    if (sig == SIGNAL_DONE && atomic_load(&p->ready) && !atomic_load(&p->ended))
         answer_calls(p);
     if (sig == SIGNAL_DONE)
         return !atomic_load(&p->ended);
@@ -348,7 +351,10 @@ static int serve(struct program *p, struct options *o)
     server_start(p->server);
     static const struct timespec period = {.tv_sec = ALLOCATOR_TICK_S};
     int sig;
+    sigdelset(&set, SIGHUP); /* It stays pending, because the start reads what a reload would replace. */
     do {
+        if (atomic_load(&p->ready))
+            sigaddset(&set, SIGHUP);
         while ((sig = sigtimedwait(&set, NULL, &period)) < 0) {
             if (errno == EAGAIN)
                 allocator_tick();

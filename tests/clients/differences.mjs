@@ -135,7 +135,7 @@ const likeGo = {
 
 const unlikeGo = {
     async 'a HUP during the start waits'() {
-        const [pipe, text] = [`${folder}/pipe.conf`, 'listen: "127.0.0.1:-1"'];
+        const [pipe, text] = [`${folder}/pipe.conf`, `listen: "127.0.0.1:-1", jetstream { store_dir: "${folder}/hup" }`];
         execFileSync('mkfifo', [pipe]);
         const peer = Object.assign(new Peer(), { output: '', child: spawn(process.env.SERVER_UNDER_TEST, ['-c', pipe]) });
         Peer.alive.add(peer.child);
@@ -147,6 +147,7 @@ const unlikeGo = {
         await writer.write(text);
         await writer.close();
         await peer.logs(/Reloaded server configuration/);
+        assert.match(peer.output, /Server is ready.*Trapped "hangup"/s);
     },
     async 'configurations'() {
         assert.match(check('authorization { users: { a: b } }'), /map\[\.\.\.\]/);
