@@ -141,12 +141,12 @@ static void pull(struct load *l)
     natsSubscription_Destroy(sub);
 }
 
-/* libnats 3.4 sometimes leaks the last asynchronous publish and its ack at the close. This program never owns
- * those messages. */
+/* libnats 3.4 sometimes leaks the last asynchronous publish and its ack at the close, and one of its buffers
+ * when its server is killed. This program owns none of those. */
 const char *__lsan_default_suppressions(void);
 const char *__lsan_default_suppressions(void)
 {
-    return "leak:natsMsg_create\n";
+    return "leak:natsMsg_create\nleak:natsBuf_Create\n";
 }
 
 int main(int argc, char **argv)
