@@ -109,9 +109,10 @@ void raft_recv_vote_request(struct raft *r, const struct raft_vote_request *q, s
     }
     if (!log_is_enough(r, q))
         r->refused = r->term;
-    /* A former member may hold the only copy of its own removal, and then no other log can be elected. */
-    if (r->refused == r->term && q->term > 0 && r->learner && raft_own_change_pending(r) &&
-        !raft_is_member(r, r->cfg.id))
+    /* A former member may hold the only copy of its own removal, and then no other log can be elected.
+     * Nor can an empty candidate, which needs the vote of every assigned server. */
+    if (r->refused == r->term && q->term > 0 && r->learner && !raft_is_member(r, r->cfg.id) &&
+        (raft_own_change_pending(r) || q->last_index == 0))
         raft_learner_ends(r);
     if (new_term && r->vote == 0 && !was_candidate && !r->observer && !r->learner && !r->paused)
         raft_campaign_soon(r); /* ours is the better log */

@@ -99,6 +99,19 @@ static void a_former_member_counts_the_vote_of_each_assigned_member(void)
     }
 }
 
+static void a_learner_campaigns_after_it_has_refused_an_empty_candidate(void)
+{
+    for (uint64_t entries = 0; entries < 2; entries++) {
+        struct probe *p = restarted("B", NULL, 2, false);
+        probe_step(p, (struct raft_event){.type = RAFT_EV_LEARNER, .on = true});
+        go_online(p);
+        probe_vote_request(p, 2, entries, entries, 'C');
+        CU_ASSERT(!wins_with(p, ""));
+        CU_ASSERT_EQUAL(probe_status(p).role, entries == 0 ? RAFT_CANDIDATE : RAFT_FOLLOWER);
+        probe_free(p);
+    }
+}
+
 static void only_a_server_that_is_no_member_abstains(void)
 {
     for (int is_member = 0; is_member < 2; is_member++) {
@@ -226,6 +239,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_third_member_counts_only_with_the_entry_that_adds_it),
     UNIT_TEST(an_empty_vote_in_a_pair_waits_for_the_other_assigned_servers),
     UNIT_TEST(a_former_member_counts_the_vote_of_each_assigned_member),
+    UNIT_TEST(a_learner_campaigns_after_it_has_refused_an_empty_candidate),
     UNIT_TEST(only_a_server_that_is_no_member_abstains),
     UNIT_TEST(the_first_member_does_not_lead_alone_again),
     UNIT_TEST(nor_with_a_second_that_lags),
