@@ -42,10 +42,10 @@ for arch; do
     printf '#!/bin/sh\nexec %s "%s" "$@"\n' "$qemu" "$dir/../static/midge" >"$dir/midge"
     chmod +x "$dir/midge"
     for test in "${unit_tests[@]}"; do run "$test" timeout 1800 "$qemu" "$dir/tests/$test"; done
-    scenarios() { "$runner" --server "$dir/midge" --loops 2 --certs build/static/certs "$@"; }
+    # Many emulated starts or TLS handshakes at once would exceed their timeouts.
+    scenarios() { "$runner" --server "$dir/midge" --jobs "$(nproc)" --loops 2 --certs build/static/certs "$@"; }
     run jetstream scenarios tests/scenarios/jetstream/{publish,pull,acks,gets,restart,retention}.scn
-    # Many emulated handshakes at once would exceed the TLS timeout.
-    run tls scenarios --jobs "$(nproc)" tests/scenarios/client/tls.scn
+    run tls scenarios tests/scenarios/client/tls.scn
     run stores-with-amd64 scenarios --other build/static/amd64/static/midge tests/scenarios/fabric/swap.scn
 done
 echo "$passed passed, $failed failed"
