@@ -218,7 +218,7 @@ await runAll({
         }
         const { deliver_subject: subject } = await api(to, 'RESTORE', { config, state });
         for (const chunk of [...chunks, ''])
-            assert.doesNotMatch((await request(to, subject, chunk)).string(), /"error"|ERR/);
+            assert.doesNotMatch((await request(to, subject, chunk)).string(), /"error"|\bERR\b/);
         const contents = async (nc) => {
             const { messages, bytes, deleted, subjects } = (await api(nc, 'INFO', { deleted_details: true, subjects_filter: '>' })).state;
             return JSON.stringify([messages, bytes, deleted, subjects]);

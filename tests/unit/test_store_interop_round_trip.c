@@ -76,7 +76,7 @@ static void check_and_stop(int signal)
 {
     for (int i = 0; i < STREAMS; i++)
         check_stream(streams[i]);
-    CU_ASSERT_EQUAL(shell(out, "grep -E 'ERR|WRN|FTL' %s", server.log), 1);
+    CU_ASSERT_EQUAL(shell(out, "grep -E '[[](ERR|WRN|FTL)]' %s", server.log), 1);
     printf("%s", out);
     go_stop(&server, signal);
 }
