@@ -6,8 +6,8 @@
 
 #include <midge/headers.h>
 
-/* One round proves no loop: streams of other accounts can have the same name, and a path can pass one stream
- * on several subjects. */
+/* A single return need not be a loop: streams of other accounts can have the same name, and a path can pass
+ * one stream on several subjects. */
 #define ROUNDS_MAX 8
 #define WARN_APART INT64_C(60000000000)
 
