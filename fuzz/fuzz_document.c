@@ -56,6 +56,7 @@ static bool read_stream(slice json, struct stream_config *config)
     const struct stream_rules rules = {.pedantic = json.len % 4 == 0};
     if (!stream_config_read(json, json.len % 2 == 0, config, &why))
         return false;
+    fuzz_check(why.error == JS_OK);
     if (stream_config_check(config, &rules, &why))
         return true;
     fuzz_check(why.error != JS_OK);

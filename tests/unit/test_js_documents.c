@@ -222,7 +222,8 @@ static void test_much_out_of_little(void)
 {
     enum { COUNT = 20000 };
     struct stream_config c;
-    struct js_failure f;
+    struct js_failure f = {0};
+    int64_t created;
     struct codec_out out = js_out();
     codec_out_put(&out, SLICE_LIT("{\"sources\":["));
     for (int i = 0; i < COUNT; i++)
@@ -230,6 +231,10 @@ static void test_much_out_of_little(void)
     codec_out_put(&out, SLICE_LIT("]}"));
     CU_ASSERT_TRUE(stream_config_read(codec_out_slice(&out), true, &c, &f));
     CU_ASSERT_EQUAL(c.sources.count, COUNT);
+    CU_ASSERT_EQUAL(f.error, JS_OK);
+    stream_config_free(&c);
+    CU_ASSERT_TRUE(stream_meta_read(codec_out_slice(&out), true, &created, &c, &f));
+    CU_ASSERT_EQUAL(created, STORE_TIME_NONE); /* The default outlasts the attempts that lacked room. */
     stream_config_free(&c);
     free(out.ptr);
 }

@@ -12,34 +12,25 @@ void js_document_free(const struct codec_json_table *table, void *document)
     memset(document, 0, table->size);
 }
 
-static bool no_memory(struct js_failure *f)
+/* Reads into a block that grows until the document fits. Each attempt overwrites all members that the one
+ * before it has set, and no others. A failed allocation gives CODEC_JSON_E_ROOM. */
+static bool read_growing(const struct codec_json_table *table, void *into, slice json, bool strict,
+                         struct codec_json_error *error)
 {
-    return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
-}
-
-/* One try with so much room; *full when that was too little. */
-static bool read_in(const struct codec_json_table *table, void *into, slice json, bool strict, size_t room,
-                    bool *full, struct js_failure *f)
-{
-    char sentence[CODEC_JSON_ERROR_MAX];
-    struct codec_json_error error;
-    void *block = malloc(room);
-    *full = false;
-    if (block == NULL)
-        return no_memory(f);
-    struct codec_arena arena = codec_arena_on(block, room);
-    const struct codec_json_options options = {.arena = &arena, .refuse_unknown = strict, .stream = strict};
-    if (codec_json_read(table, into, json, &options, &error)) {
-        *(void **)into = block;
-        return true;
+    size_t room = ROOM_LEAST + 2 * json.len, most = ROOM_LEAST + ROOM_PER_BYTE * json.len;
+    for (error->kind = CODEC_JSON_E_ROOM; error->kind == CODEC_JSON_E_ROOM && room <= most; room *= 2) {
+        void *block = malloc(room);
+        if (block == NULL)
+            return false;
+        struct codec_arena arena = codec_arena_on(block, room);
+        const struct codec_json_options how = {.arena = &arena, .refuse_unknown = strict, .stream = strict};
+        if (codec_json_read(table, into, json, &how, error)) {
+            *(void **)into = block;
+            return true;
+        }
+        free(block);
     }
-    free(block);
-    memset(into, 0, table->size);
-    *full = error.kind == CODEC_JSON_E_ROOM;
-    if (*full)
-        return no_memory(f);
-    codec_json_error_text(&error, json, sentence);
-    return js_fail_text(f, JS_ERR_INVALID_JSON, "%s", sentence);
+    return false;
 }
 
 static bool is_blank(slice text)
@@ -54,15 +45,15 @@ static bool is_blank(slice text)
 bool js_document_read(const struct codec_json_table *table, void *into, slice json, bool strict,
                       struct js_failure *f)
 {
-    bool full = true;
-    size_t room = ROOM_LEAST + 2 * json.len, most = ROOM_LEAST + ROOM_PER_BYTE * json.len;
-    if (strict && is_blank(json)) /* of no values at all */
+    char sentence[CODEC_JSON_ERROR_MAX];
+    struct codec_json_error error;
+    if ((strict && is_blank(json)) || read_growing(table, into, json, strict, &error))
         return true;
-    for (; full && room <= most; room *= 2) {
-        if (read_in(table, into, json, strict, room, &full, f))
-            return true;
-    }
-    return false;
+    memset(into, 0, table->size);
+    if (error.kind == CODEC_JSON_E_ROOM)
+        return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
+    codec_json_error_text(&error, json, sentence);
+    return js_fail_text(f, JS_ERR_INVALID_JSON, "%s", sentence);
 }
 
 bool js_document_copy(const struct codec_json_table *table, void *to, const void *from)

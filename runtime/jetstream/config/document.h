@@ -11,7 +11,7 @@
 /* Parses JSON into a document that owns no memory yet; fields that the JSON omits keep their values. Like
  * the Go server, `strict` refuses unknown keys, and accepts any number of consecutive values, including
  * none. On failure it zeroes the document and returns false with JS_ERR_INVALID_JSON or
- * JS_ERR_INSUFFICIENT_RESOURCES. */
+ * JS_ERR_INSUFFICIENT_RESOURCES. Success leaves the js_failure unchanged. */
 bool js_document_read(const struct codec_json_table *, void *into, slice json, bool strict,
                       struct js_failure *);
 /* Makes a deep copy, and does not free what *to held. On allocation failure it zeroes *to and returns

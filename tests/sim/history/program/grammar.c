@@ -18,10 +18,13 @@
 #define SECONDS "000000000"
 #define HOUR    "3600" SECONDS
 
+#define SEVEN(text) text text text text text text text
+
 /* clang-format off */
 const struct feature program_features[] = {
     {"cluster", 0, ""}, /* set by the caller */
     {"invalid", 30, ""},
+    {"wide", 12, ""}, /* configurations with long lists */
 
     /* Streams */
     {"tier", 14, ""},
@@ -329,6 +332,7 @@ const struct production program_grammar[] = {
     {"retry", 20, "", "'max_ack_pending':(1|3)"},
     {"filters", 2, "", "'filter_subject':'~filter'"},
     {"filters", 1, "", "'filter_subjects':['s.a.(x|y|*)','(s.c.*|s.b.y)']"},
+    {"filters", 3, "wide", "'filter_subjects':[" SEVEN(SEVEN("'s.%',")) "'s.a.*']"},
     {"start", 2, "", "'deliver_policy':'(all|new|last)'"},
     {"start", 1, "", "'deliver_policy':'last_per_subject','filter_subjects':null,'filter_subject':'(*.>|~filter)'"},
     {"start", 1, "", "'deliver_policy':'by_start_sequence','opt_start_seq':'#<seq ?>'"},
@@ -346,6 +350,7 @@ const struct production program_grammar[] = {
     {"pusher", 40, "", "'idle_heartbeat':20" SECONDS ",(|'flow_control':true)"},
     {"pusher", 20, "", "'rate_limit_bps':800000000"},
 
+    {"setting", 70, "wide", SEVEN(SEVEN("'k%':'',"))},
     {"setting", 70, "keys", "~order,(||'midge.max_pending_per_key':'2'),(|'midge.pin':'true'|'midge.look_ahead':'(1|4)')"},
     {"setting", 80, "dead", "'midge.dead_letter':'d.(x|x|{{key}})',&dead_setting"},
     {"dead_setting", 35, "keys", "~order,'midge.stop_key':'true'"},
