@@ -147,6 +147,21 @@ static void a_consumer_whose_server_is_away_is_refused_with_10023(void)
     rig_close(&rig);
 }
 
+/* The meta leader gets a description of the client, with its name and its JWT. */
+static void a_client_with_a_long_description_creates_a_consumer(void)
+{
+    open_with("{\"name\":\"S\"}");
+    rig.more = "max_control_line: 20000";
+    CU_ASSERT_FATAL(rig_reload(&rig, 0) && rig_lead_meta(&rig, 1));
+    struct sim_client *c = sim_client_new(rig.servers[0], false);
+    sim_client_send(c, "CONNECT {\"verbose\":false,\"user\":\"a\",\"pass\":\"a\",\"name\":\"");
+    for (int i = 0; i < 16; i++)
+        sim_client_send(c, "%01000d", i);
+    sim_client_send(c, "\"}\r\nSUB _A.* 1\r\n");
+    CU_ASSERT(sim_client_ask(c, CREATE, CONSUMER(""), "num_pending", 5, RIG_SECOND) >= 0);
+    rig_close(&rig);
+}
+
 static void lame_duck_mode_expires_no_consumer(void)
 {
     static const char config[] =
@@ -227,6 +242,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_backlog_without_a_reader_is_reported),
     UNIT_TEST(a_deleted_stream_sends_an_advisory_for_its_consumer),
     UNIT_TEST(a_consumer_whose_server_is_away_is_refused_with_10023),
+    UNIT_TEST(a_client_with_a_long_description_creates_a_consumer),
     UNIT_TEST(lame_duck_mode_expires_no_consumer),
     UNIT_TEST(an_interest_stream_without_a_consumer_refuses_a_dead_letter),
     UNIT_TEST(a_stream_without_acks_confirms_a_dead_letter),

@@ -127,7 +127,7 @@ void meta_view_put_alternates(const struct names *streams, slice domain, slice s
 {
     uint8_t room[CLIENT_INFO_ROOM];
     struct codec_arena arena = codec_arena_on(room, sizeof room);
-    const struct codec_json_options how = {.arena = &arena};
+    const struct codec_json_options how = {.arena = &arena, .borrow = true};
     struct codec_json_error wrong;
     struct client_info client = {.rtt = 0};
     size_t count = 0;

@@ -94,7 +94,7 @@ static void request_index(struct js_clustered *c, struct js_task *t)
 {
     uint8_t room[CLIENT_INFO_ROOM];
     struct codec_arena arena = codec_arena_on(room, sizeof(room));
-    struct codec_json_options how = {.arena = &arena};
+    struct codec_json_options how = {.arena = &arena, .borrow = true};
     struct codec_json_error wrong;
     struct client_info client = {.cluster =
                                      c->node->options.clustering.name}; /* an operator's says nothing */
