@@ -198,6 +198,10 @@ midge_test(test_stream_copies test_stream_copies.c)
 midge_warnings_for(test_restored_origins.c)
 midge_test(test_restored_origins test_restored_origins.c)
 
+# State of sources and consumers that outlasts a restart.
+midge_warnings_for(test_lasting_state.c)
+midge_test(test_lasting_state test_lasting_state.c)
+
 # Losses that the log reports.
 midge_warnings_for(test_loss_warnings.c)
 midge_test(test_loss_warnings test_loss_warnings.c)

@@ -160,6 +160,30 @@ await runAll({
         return next;
     },
 
+    async 'prune deletes a segment that was uploaded after the last checkpoint'() {
+        const { peer, block, tier } = await start();
+        await peer.stop();
+        const earlier = `${tier.folder}.earlier`;
+        cpSync(tier.folder, earlier, { recursive: true });
+        await peer.restart();
+        await publish(peer, 'late');
+        await settled(peer, 'S', 0);
+        await peer.close();
+        const late = files(tier.folder, '.seg').find((name) => !existsSync(join(earlier, name)));
+        cpSync(join(tier.folder, late), join(earlier, late));
+        rmSync(tier.folder, { recursive: true });
+        renameSync(earlier, tier.folder);
+
+        const next = await Peer.start(`jetstream { ${block} }`);
+        await succeeds(recover(next, 'S'));
+        await command(next, 'tier', 'take-over', 'S', '--force');
+        assert((await command(next, 'tier', 'verify', '-c', next.config)).includes(`${late} is not part of the stream`));
+        await command(next, 'tier', 'prune', '-c', next.config, '--force');
+        assert(!existsSync(join(tier.folder, late)));
+        await hasEverything(next);
+        return next;
+    },
+
     async 'a stream with a damaged manifest is recovered by commands'() {
         const { peer } = await start();
         await peer.stop();

@@ -99,6 +99,19 @@ static void a_get_and_a_new_source_download_little(void)
     rig_close(r);
 }
 
+static void a_source_resumes_after_a_crash_during_an_outage(void)
+{
+    open_with(1, TIER, TIERED ",\"sources\":[{\"name\":\"O\"}]");
+    NEED(rig_expect(r, 0, "$JS.API.STREAM.CREATE.O", "{\"name\":\"O\"}", "\"config\"") &&
+         rig_expect(r, 0, "O", "", "\"seq\":1") && rig_await(r, 0, INFO, "", "\"messages\":1,"));
+    evict(2, 20, 2);
+    bucket->faults.down = true;
+    restart(0, SIM_END_POWER);
+    NEED(rig_await(r, 0, "O", "new", "\"seq\":2"));
+    CU_ASSERT_TRUE(rig_await(r, 0, GET, "{\"seq\":21}", "\"data\":\"bmV3\""));
+    rig_close(r);
+}
+
 static void consumers_report_during_an_outage(void)
 {
     open_with(1, TIER, TIERED);
@@ -191,6 +204,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(the_last_of_each_subject_is_found),
     UNIT_TEST(a_start_by_time_is_reported_after_a_download),
     UNIT_TEST(a_get_and_a_new_source_download_little),
+    UNIT_TEST(a_source_resumes_after_a_crash_during_an_outage),
     UNIT_TEST(consumers_report_during_an_outage),
     UNIT_TEST(a_list_that_waits_for_the_tier_is_not_empty),
     UNIT_TEST(a_mirror_gets_heartbeats_during_an_outage),
