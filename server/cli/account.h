@@ -26,6 +26,7 @@ struct account_stream {
     struct order_rule *rules; /* that put this stream before another */
     size_t needs, prefers;    /* rules that put a stream which is not taken yet before this one */
     unsigned rank;
+    int64_t size; /* Of two streams with one rank, the larger comes first. */
     bool taken;
 };
 

@@ -154,11 +154,15 @@ static bool yields_to_mirrors(struct account_stream *origin)
 
 /* ---- restores ---- */
 
-/* A stream that republishes comes last, so that its listeners miss nothing of what it copies. */
+/* A stream that republishes comes last, so that its listeners miss nothing of what it copies. Streams
+ * without max_bytes come first, because the server refuses them once the others have reserved all space.
+ * Large streams come before small ones, which would otherwise leave no server with enough room. */
 void account_order_restore(struct account_streams all)
 {
     for (struct account_stream *s = all.items; s < all.items + all.count; s++) {
-        s->rank = json_get(s->config, "republish").len > 0;
+        int64_t reserved = json_get_int(s->config, "max_bytes");
+        s->rank = (json_get(s->config, "republish").len > 0 ? 2U : 0U) + (reserved > 0);
+        s->size = reserved > 0 ? reserved : json_get_int(s->backup.state, "bytes");
         for (struct json_walk w = json_walk_of(origins_of(s)); json_next(&w);) {
             struct account_stream *origin = find_origin(all, w.value);
             if (origin != NULL)
@@ -173,7 +177,9 @@ static bool comes_before(const struct account_stream *a, const struct account_st
 {
     if ((a->needs == 0) != (b->needs == 0))
         return a->needs == 0;
-    return (a->prefers == 0) != (b->prefers == 0) ? a->prefers == 0 : a->rank < b->rank;
+    if ((a->prefers == 0) != (b->prefers == 0))
+        return a->prefers == 0;
+    return a->rank != b->rank ? a->rank < b->rank : a->size > b->size;
 }
 
 struct account_stream *account_order_next(struct account_streams all)

@@ -99,6 +99,8 @@ static bool has_answered(const struct replies *r, slice name)
 static slice state_of(slice reply, slice group)
 {
     slice name = json_get_text(reply, "server.name");
+    if (json_get(reply, "error").len > 0)
+        return cli_format("error: %.*s", CLI_S(json_get_text(reply, "error.description")));
     if (json_get_bool(reply, "data.disabled"))
         return SLICE_LIT("no JetStream");
     if (slice_eq(name, json_get_text(group, "leader")))
@@ -108,6 +110,12 @@ static slice state_of(slice reply, slice group)
             return slice_str(json_get_bool(w.value, "current") ? "current" : "behind");
     }
     return slice_str(json_get_text(group, "leader").len > 0 ? "not a member" : "running");
+}
+
+/* A reply with an error has no counts, and 0 would say that the server is empty. */
+static slice count_of(slice reply, const char *path, slice (*format)(int64_t))
+{
+    return json_get(reply, "error").len > 0 ? SLICE_LIT("-") : format(json_get_int(reply, path));
 }
 
 static void run_info(void)
@@ -121,10 +129,10 @@ static void run_info(void)
         slice s = r.items[i], cluster = json_get_text(s, "server.cluster");
         all = flag_on("json") ? json_push(all, json_set(s, "state", json_of_text(state_of(s, group)))) : all;
         output_table_add(&t, (slice[]){json_get_text(s, "server.name"), cluster.len > 0 ? cluster : none,
-                                       state_of(s, group), output_count(json_get_int(s, "data.streams")),
-                                       output_count(json_get_int(s, "data.consumers")),
-                                       output_count(json_get_int(s, "data.messages")),
-                                       output_size(json_get_int(s, "data.bytes"))});
+                                       state_of(s, group), count_of(s, "data.streams", output_count),
+                                       count_of(s, "data.consumers", output_count),
+                                       count_of(s, "data.messages", output_count),
+                                       count_of(s, "data.bytes", output_size)});
     }
     for (struct json_walk w = json_walk_of(json_get(group, "replicas")); json_next(&w);) {
         slice name = json_get_text(w.value, "name");

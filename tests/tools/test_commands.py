@@ -508,6 +508,22 @@ def test_order_of_an_account_backup(p):
     assert restored == [*"ABCEDFG", "OBJ_x", "Z"]
 
 
+def test_a_restore_creates_large_streams_first_and_reserves_last(p):
+    p.serve("jetstream { store_dir: js, max_file_store: 3000000 }")
+    for stream in ("C", "D", "A --max-bytes 1000000", "B --max-bytes 2000000"):
+        p.run("stream", "add", *stream.split())
+    p.run("pub", "-J", "D", "m")
+    p.run("account", "backup", "b")
+    assert re.findall(r"] (\w+):", p.run("account", "restore", "b", "--replace", "-f")) == [*"DCBA"]
+
+
+def test_cluster_info_shows_no_counts_for_an_error(p):
+    p.program = MIDGE
+    p.serve("jetstream { store_dir: js }\naccounts { $SYS { users: [{user: s, password: s}]\n"
+            "mappings { '$SYS.REQ.SERVER.PING.JSZ': '$SYS.REQ.ACCOUNT.NONE.INFO' } } }")
+    assert re.search(r"error: .+ - +- +- +-$", p.run("cluster", "info", "--user", "s", "--password", "s"))
+
+
 def pausing_proxy(port, marker, action):
     """Forwards one connection, and calls `action` before it first passes `marker` to the server. Returns its port."""
     listener = socket.create_server(("127.0.0.1", 0))
