@@ -40,6 +40,8 @@ static const struct exemption exemptions[] = {
     /* The reference repeats an inconclusive publish seconds later, so its age races differently with a fixed time. */
     {"timer-during-an-event", ALLOWED, " state: ", "^tick",
      {"^publish.*@at .*inconclusive", "expire_after|'max_age':[1-9]|TTL"}},
+    {"timer-during-an-event", ALLOWED, "^..C. state: /ack_floor", "^tick",
+     {"^publish.*inconclusive", "'max_age':[1-9]|TTL", "<C> .*max_deliver"}},
     {"timer-during-an-event", ALLOWED, " state: /message/", "^tick.*\\[same last sequence]",
      {"^publish.*@every .*inconclusive"}},
     /* A mirror or source skips what its origin removes before it is copied. */
