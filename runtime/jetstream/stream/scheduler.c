@@ -264,9 +264,10 @@ static void put_back(struct stream *s, slice subject, uint64_t seq, int64_t at)
 
 /* ---- facts: what the schedule's own message does not show ---- */
 
+/* A catch-up brings its removals with it, and its messages may be older than today's policy. */
 slice schedule_ended_by(const struct incoming *d)
 {
-    bool ends = d->s->policy.current.rollups &&
+    bool ends = !d->entry->copied && d->s->policy.current.rollups &&
                 slice_eq_str(header_value(&d->headers, HEADER_SCHEDULE_NEXT), "purge");
     return ends ? header_value(&d->headers, HEADER_SCHEDULER) : SLICE_EMPTY;
 }

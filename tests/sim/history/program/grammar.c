@@ -170,6 +170,12 @@ const struct production program_grammar[] = {
     {"change", 1, "mirror update", "update M - {(~limit|'mirror':null,'subjects':['m.>'],~window)}"},
     {"change", 2, "mirror recreates", "update M - {'metadata':{'midge.mirror_resume':'<last>'}}"},
     {"change", 2, "source", "(|||delete G - {};)~source_stream"},
+    /* The copy has kept headers that take effect from now on. */
+    {"change", 6, "source schedules", "publish S each [{'subject':'s.t.0','Nats-Schedule-Target':'~subject',~due,&schedule}];"
+                                      "publish S each [{'subject':'~subject','Nats-Schedule-Next':'purge','Nats-Scheduler':'s.t.0'}];"
+                                      "update G - {'allow_(rollup_hdrs|rollup_hdrs|msg_ttl)':true};~refetch"},
+    {"refetch", 1, "", "~event"},
+    {"refetch", 9, "cluster", "event G (scale|move) {~where}"},
     {"change", 1, "source update", "update G - {'sources':[(|{'name':'S',&feed})]}"},
     {"change", 2, "chain", "~chain_stream"},
 
