@@ -359,6 +359,32 @@ static void a_restored_stream_that_does_not_open_is_not_deleted(void)
     rig_close(&o.rig);
 }
 
+/* ENOENT stands for a discard on another thread, which removes the directories of an unfinished item. */
+static bool set_aside_during_discards(struct store_change *c, const void *server)
+{
+    char id[SET_ASIDE_ID_MAX];
+    const struct asset_name name = {.account = SLICE_LIT("A"), .stream = SLICE_LIT("S")};
+    struct sim_disk *disk = sim_server_disk(o.rig.servers[*(const unsigned *)server]);
+    struct sim_disk_rule discard = {.ops = SIM_OP(SIM_MKDIR), .path = "*/set-aside/*", .error = -ENOENT};
+    sim_disk_fail(disk, discard);
+    CU_ASSERT_EQUAL(set_aside(c->root, &name, "test", c->now, id), STORE_IO);
+    sim_disk_heal(disk);
+    discard.ops = SIM_OP(SIM_SYNC_DIR);
+    discard.times = 1;
+    sim_disk_fail(disk, discard);
+    CU_ASSERT_EQUAL(set_aside(c->root, &name, "test", c->now, id), STORE_OK);
+    return set_aside(c->root, &name, "test", c->now, id) == STORE_NOT_FOUND;
+}
+
+static void a_stream_that_has_not_moved_is_not_taken_for_absent(void)
+{
+    unsigned s = open_cluster("1", NULL);
+    operator_end(&o, s, SIM_END_STOP);
+    CU_ASSERT(operator_change(&o, s, set_aside_during_discards, &s, 0));
+    CU_ASSERT(operator_items(&o, s) == 1 && has_messages(s));
+    rig_close(&o.rig);
+}
+
 static void no_former_replica_is_adopted(void)
 {
     open_cluster("3", NULL);
@@ -745,6 +771,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_stream_whose_name_is_taken_can_be_restored),
     UNIT_TEST(a_new_key_opens_what_is_set_aside),
     UNIT_TEST(a_restored_stream_that_does_not_open_is_not_deleted),
+    UNIT_TEST(a_stream_that_has_not_moved_is_not_taken_for_absent),
     UNIT_TEST(no_former_replica_is_adopted),
     UNIT_TEST(the_only_copy_on_a_removed_server_is_set_aside),
     UNIT_TEST(a_delete_frees_the_files_of_a_server_that_was_down),

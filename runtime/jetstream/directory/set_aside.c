@@ -9,13 +9,14 @@
 #include <stdio.h>
 #include <time.h>
 
-#define ITEMS     "set-aside"
-#define NOTE      "note.json"
-#define NOTE_MAX  ((uint64_t)64 << 10)
-#define META_MAX  ((uint64_t)64 << 20)
-#define SECOND    INT64_C(1000000000)
-#define DEPTH_MAX 8
-#define ID_TRIES  1000
+#define ITEMS      "set-aside"
+#define NOTE       "note.json"
+#define NOTE_MAX   ((uint64_t)64 << 10)
+#define META_MAX   ((uint64_t)64 << 20)
+#define SECOND     INT64_C(1000000000)
+#define DEPTH_MAX  8
+#define ID_TRIES   1000
+#define MOVE_TRIES 4
 
 #define I struct set_aside_item
 static const struct codec_json_field rows[] = {
@@ -204,7 +205,15 @@ static enum store_rc make_item(const struct store_root *r, const struct asset_na
 enum store_rc set_aside(const struct store_root *r, const struct asset_name *a, const char *reason,
                         int64_t now, char id[SET_ASIDE_ID_MAX])
 {
-    return make_item(r, a, reason, NULL, now, id);
+    char from[DISK_PATH_MAX];
+    /* A discard on another thread can remove the new item's directory, or its parent, before the content has
+     * arrived. STORE_NOT_FOUND would tell the caller that the name is free. */
+    for (int i = 0; i < MOVE_TRIES; i++) {
+        enum store_rc rc = make_item(r, a, reason, NULL, now, id);
+        if (rc != STORE_NOT_FOUND || !content_path(r, a, from) || root_lacks(r, from))
+            return rc;
+    }
+    return STORE_IO;
 }
 
 enum store_rc set_aside_messages(const struct store_root *r, const struct asset_name *a, const char *reason,
