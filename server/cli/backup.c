@@ -20,8 +20,9 @@ enum { CHUNK_FIRST = 4 << 10, API_NO_MEMORY = 10028, API_NO_STORAGE = 10047 };
 /* The server may have to read or write the whole stream before its first or last reply. */
 #define LONG_TIMEOUT (600 * CLI_SECOND)
 /* A server gives an interrupted restore up after five seconds, and a cluster may have to elect a leader. */
-#define SETTLE_TIME (20 * CLI_SECOND)
-#define POLL_PAUSE  (CLI_SECOND / 10)
+#define SETTLE_TIME   (20 * CLI_SECOND)
+#define INTEREST_TIME (4 * CLI_SECOND)
+#define POLL_PAUSE    (CLI_SECOND / 10)
 
 #define FLAG_CHUNK_SIZE                                                   \
     {                                                                     \
@@ -287,9 +288,15 @@ void run_backup(void)
 static slice send_chunk(slice subject, slice chunk, bool is_slow, slice what)
 {
     struct nats_message m;
-    if (!connection_request(subject, SLICE_EMPTY, chunk, &m,
-                            connection_deadline() + (is_slow ? LONG_TIMEOUT : 0)) ||
-        m.status != 0)
+    bool replied;
+    /* Across a gateway, the subject can reach this client before the interest in it reaches its server. */
+    for (int64_t deadline = cli_now() + INTEREST_TIME;; connection_sleep(POLL_PAUSE)) {
+        replied = connection_request(subject, SLICE_EMPTY, chunk, &m,
+                                     connection_deadline() + (is_slow ? LONG_TIMEOUT : 0));
+        if (!replied || m.status != STATUS_NO_RESPONDERS || cli_now() >= deadline)
+            break;
+    }
+    if (!replied || m.status != 0)
         cli_fail(CLI_NO_REPLY, "%.*s: the server has given up the restore; " CHUNK_ADVICE, CLI_S(what));
     if (m.payload.len > 0 && !json_is_object(m.payload))
         cli_fail(CLI_FAILED, "%.*s: %.*s", CLI_S(what), CLI_S(m.payload));

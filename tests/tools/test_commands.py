@@ -517,6 +517,16 @@ def test_a_restore_creates_large_streams_first_and_reserves_last(p):
     assert re.findall(r"] (\w+):", p.run("account", "restore", "b", "--replace", "-f")) == [*"DCBA"]
 
 
+def test_a_restore_repeats_a_chunk_without_responders(p):
+    p.program = MIDGE
+    p.serve("jetstream { store_dir: js }\n"
+            "mappings { '$JS.SNAPSHOT.RESTORE.>': [{destination: 'nobody.>', weight: 40}] }")
+    for name in "ABCDEFGH":
+        p.run("stream", "add", name)
+    p.run("account", "backup", "b")
+    assert "Restored 8 streams" in p.run("account", "restore", "b", "--replace", "-f")
+
+
 def test_cluster_info_shows_no_counts_for_an_error(p):
     p.program = MIDGE
     p.serve("jetstream { store_dir: js }\naccounts { $SYS { users: [{user: s, password: s}]\n"
