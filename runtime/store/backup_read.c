@@ -29,7 +29,7 @@ static enum store_rc invalid(struct backup_reader *r)
 bool backup_is_subject(slice s)
 {
     for (size_t i = 0; i < s.len; i++) {
-        if (s.ptr[i] == ' ' || (s.ptr[i] >= '\t' && s.ptr[i] <= '\r'))
+        if (s.ptr[i] == ' ' || s.ptr[i] == '\t' || s.ptr[i] == '\n')
             return false;
     }
     return s.len > 0;

@@ -74,7 +74,7 @@ static slice transformed(struct upstream *in, slice subject)
         in->all->options.sink.random(in->all->options.sink.ctx, &random, sizeof random);
         out->len = 0;
         transform_apply(in->transforms[i], subject, random, out);
-        return codec_out_slice(out);
+        return out->len > 0 ? codec_out_slice(out) : subject; /* as in map_input */
     }
     return subject;
 }

@@ -54,9 +54,12 @@ static slice map(struct stream *s, const struct transform *t, slice subject, str
     return codec_out_ok(out) ? codec_out_slice(out) : SLICE_EMPTY;
 }
 
+/* Catch-ups and backups take an empty subject for a gap, so a transform that leaves nothing does not apply.
+ */
 slice map_input(struct stream *s, slice subject)
 {
-    return map(s, s->mappings.input, subject, &s->subject);
+    slice mapped = map(s, s->mappings.input, subject, &s->subject);
+    return mapped.len == 0 && codec_out_ok(&s->subject) ? subject : mapped;
 }
 
 bool republish_to(struct stream *s, slice subject, int64_t now, slice *to)

@@ -47,6 +47,7 @@ const struct feature program_features[] = {
     {"ids", 45, ""},
     {"expect", 35, "!counter"},
     {"foreign_headers", 15, ""},
+    {"odd_subjects", 15, ""},
     {"transform", 20, ""},
     {"republish", 20, ""},
     {"mirror", 25, ""},
@@ -171,7 +172,8 @@ const struct production program_grammar[] = {
     {"change", 2, "mirror recreates", "update M - {'metadata':{'midge.mirror_resume':'<last>'}}"},
     {"change", 2, "source", "(|||delete G - {};)~source_stream"},
     /* The copy has kept headers that take effect from now on. */
-    {"change", 6, "source schedules", "publish S each [{'subject':'s.t.0','Nats-Schedule-Target':'~subject',~due,&schedule}];"
+    {"step", 2, "source schedules !own_feeder", "delete G - {};stream G ~replicas {'subjects':['g.>'],'sources':[{'name':'S'}],(&storage|'storage':'memory')};"
+                                      "publish S each [{'subject':'s.t.0','Nats-Schedule-Target':'~subject',~due,&schedule}];"
                                       "publish S each [{'subject':'~subject','Nats-Schedule-Next':'purge','Nats-Scheduler':'s.t.0'}];"
                                       "update G - {'allow_(rollup_hdrs|rollup_hdrs|msg_ttl)':true};~refetch"},
     {"refetch", 1, "", "~event"},
@@ -228,6 +230,7 @@ const struct production program_grammar[] = {
     {"age", 1, "", "'max_age':(43|103)" SECONDS ",'duplicate_window':31" SECONDS},
     {"markers", 1, "", "'subject_delete_marker_ttl':" HOUR},
     {"markers", 2, "timers", "'subject_delete_marker_ttl':(37|37|97)" SECONDS},
+    {"transform", 2, "odd_subjects", "'subject_transform':{'src':'^.b.*','dest':'{{split\\u00281,x\\u0029}}'}"},
     {"transform", 1, "", "'subject_transform':{('src':'^.c.x','dest':'^.a.x'|'src':'^.b.*','dest':'^.c.$1')}"},
     {"republish", 7, "", "'republish':{'src':'^.(>|a.>)','dest':'r.>',(||'headers_only':true)}"},
     {"republish", 1, "", "'republish':{(|'src':'^.a.>')}"},
@@ -280,6 +283,7 @@ const struct production program_grammar[] = {
     {"message", 1, "", "{~content}"},
     {"content", 20, "!counter", "'subject':'~subject','data':'m%',&header,&lifetime"},
     {"content", 20, "counter", "'subject':'~subject','Nats-Incr':'(+1|+?|-?|+99999999999999999999)',&header"},
+    {"content", 2, "odd_subjects !counter", "'subject':'^.c.(\\u0001|\\u000b|\\u000c|\\u00a0|x*)','data':'m%'"},
     {"content", 5, "schedules", "'subject':'^.t.(0|1|2)','data':'m%','Nats-Schedule-Target':'~subject',~due,&schedule"},
     {"content", 1, "schedules", "'subject':'~subject','Nats-Schedule-Next':'purge','Nats-Scheduler':'^.t.(0|1|2)'"},
 
