@@ -162,6 +162,17 @@ static void a_client_with_a_long_description_creates_a_consumer(void)
     rig_close(&rig);
 }
 
+static void a_carriage_return_in_a_subject_stops_no_consumer(void)
+{
+    unsigned order[RIG_SERVERS_MAX];
+    open_with("{\"name\":\"S\",\"subjects\":[\"s.>\"]}");
+    CU_ASSERT_EQUAL_FATAL(rig_replicas(&rig, 0, order), 1);
+    CU_ASSERT(rig_expect(&rig, order[0], "s.x\ry\r", "", "\"seq\":1"));
+    CU_ASSERT(rig_await(&rig, 0, CREATE, CONSUMER(""), "num_pending"));
+    CU_ASSERT(rig_await(&rig, order[1], NEXT, "1", "MSG s.x\x1ay\x1a "));
+    rig_close(&rig);
+}
+
 static void lame_duck_mode_expires_no_consumer(void)
 {
     static const char config[] =
@@ -243,6 +254,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_deleted_stream_sends_an_advisory_for_its_consumer),
     UNIT_TEST(a_consumer_whose_server_is_away_is_refused_with_10023),
     UNIT_TEST(a_client_with_a_long_description_creates_a_consumer),
+    UNIT_TEST(a_carriage_return_in_a_subject_stops_no_consumer),
     UNIT_TEST(lame_duck_mode_expires_no_consumer),
     UNIT_TEST(an_interest_stream_without_a_consumer_refuses_a_dead_letter),
     UNIT_TEST(a_stream_without_acks_confirms_a_dead_letter),

@@ -31,6 +31,8 @@ static bool has_other_subject(const struct message *m)
     return m->shown.len > 0 && !slice_eq(m->shown, m->subject);
 }
 
+enum { ASCII_SUBSTITUTE = 0x1a };
+
 /* A delivery of a consumer keeps the subject that clients are to see behind its reply. */
 static slice reply_for(const struct message *m, char **made)
 {
@@ -44,7 +46,11 @@ static slice reply_for(const struct message *m, char **made)
     if (reply.len > 0)
         memcpy(text, reply.ptr, reply.len);
     text[reply.len] = '@';
-    memcpy(text + reply.len + 1, m->shown.ptr, m->shown.len);
+    char *shown = memcpy(text + reply.len + 1, m->shown.ptr, m->shown.len), *end = shown + m->shown.len;
+    /* No line can carry a carriage return, and the consumer would offer this message for ever. Omitting the
+     * byte could give a subject that the publisher may not use. */
+    while ((shown = memchr(shown, '\r', (size_t)(end - shown))) != NULL)
+        *shown = ASCII_SUBSTITUTE;
     return slice_make(text, reply.len + 1 + m->shown.len);
 }
 
