@@ -110,6 +110,7 @@ static void run_account_backup(void)
     struct account_streams all = list_account();
     const char *writing = account_files_begin(operand(0));
     size_t step = 0, saved = 0;
+    struct account_stream **in_order = cli_alloc(all.count * sizeof(struct account_stream *));
     account_order_backup(all);
     for (struct account_stream *s; (s = account_order_next(all)) != NULL;) {
         if (info_of(s->name).len == 0) {
@@ -124,10 +125,11 @@ static void run_account_backup(void)
         account_redrives_after(all, s);
         print_step(++step, all, s, describe(s->backup.totals));
         cli_scope_end(outer);
-        saved++;
+        in_order[saved++] = s;
     }
     if (saved == 0)
         cli_fail(CLI_NOT_FOUND, "the account has no streams to back up");
+    account_order_review(in_order, saved);
     account_files_commit(operand(0), all, began);
     output_line("Backed up %zu streams to %s", saved, operand(0));
 }

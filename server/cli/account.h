@@ -83,5 +83,7 @@ void account_order_backup(struct account_streams);
 void account_order_restore(struct account_streams);
 /* Takes the stream whose turn it is, or returns NULL after the last. In a backup it may wait for a mirror. */
 struct account_stream *account_order_next(struct account_streams);
+/* Warns if applications may have moved jobs against the order in which these streams were saved. */
+void account_order_review(struct account_stream *const *saved, size_t count);
 
 #endif

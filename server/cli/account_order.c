@@ -152,6 +152,28 @@ static bool yields_to_mirrors(struct account_stream *origin)
     return yields;
 }
 
+static int64_t removed_count(slice info)
+{
+    return json_get_int(info, "state.last_seq") - json_get_int(info, "state.messages");
+}
+
+void account_order_review(struct account_stream *const *saved, size_t count)
+{
+    const struct account_stream *grown = NULL;
+    for (size_t i = 0; i < count; i++) {
+        const struct account_stream *s = saved[i];
+        if (keeps_messages(s) || slice_starts(slice_str(s->name), SLICE_LIT("$MQTT_")))
+            continue;
+        slice now = api_try(cli_format("STREAM.INFO.%s", s->name), SLICE_EMPTY);
+        if (grown != NULL && removed_count(now) > removed_count(s->info))
+            cli_note("warning: the backup can lack jobs that workers have moved meanwhile from %s to a queue "
+                     "that was saved before it, such as %s",
+                     s->name, grown->name);
+        if (json_get_int(now, "state.last_seq") > json_get_int(s->info, "state.last_seq"))
+            grown = s;
+    }
+}
+
 /* ---- restores ---- */
 
 /* A stream that republishes comes last, so that its listeners miss nothing of what it copies. Streams

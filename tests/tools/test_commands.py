@@ -575,6 +575,19 @@ def test_redrive_during_an_account_backup(p):
     assert "Q: 1 messages" in p.run("account", "backup", "b", "-f")
 
 
+def test_a_job_that_moves_during_an_account_backup_causes_a_warning(p):
+    port = p.serve("jetstream { store_dir: js }")[1]
+    for name in "AB":
+        p.run("stream", "add", name, "--retention", "work")
+    p.run("pub", "-J", "B", "job")
+
+    def warnings(*meanwhile):
+        proxy = pausing_proxy(port, b"STREAM.SNAPSHOT.B", lambda: [p.run(*line.split()) for line in meanwhile])
+        return p.start("account", "backup", "b", "-f", "-s", f"127.0.0.1:{proxy}", ready=False).stderr.read()
+    assert warnings("pub -J A other") == b""
+    assert b"meanwhile from B to a queue" in warnings("pub -J A job", "stream rmm B 1 -f")
+
+
 def test_interrupted_account_backup(p):
     port, b = small_account(p), p.dir / "b"
     first = p.run("account", "verify", "b")
