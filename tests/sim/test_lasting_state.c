@@ -179,7 +179,7 @@ static void create_job(void)
 
 static struct fetched fetch(const char *body)
 {
-    struct fetched d;
+    struct fetched d = {0};
     request(API "CONSUMER.MSG.NEXT.S.C", "1", body);
     const char *subject = strstr(rig.reply, "$JS.ACK.");
     CU_ASSERT_FATAL(subject != NULL && sscanf(subject, "%127s", d.ack_subject) == 1);
