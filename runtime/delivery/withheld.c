@@ -7,7 +7,6 @@
 
 struct message *placeholder_make(struct placeholder *room, const struct message *m)
 {
-    // cppcheck-suppress ctuuninitvar ; the function only writes to `room`
     snprintf(room->hdr, sizeof room->hdr, "NATS/1.0\r\n" SIZE_HEADER ": %zu\r\n\r\n", message_size(m));
     room->message = (struct message){.subject = m->subject,
                                      .reply = m->reply,
