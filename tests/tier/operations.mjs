@@ -257,9 +257,9 @@ await runAll({
 
     async 'verify and recover follow a stream that changes under them'() {
         const { peer, block, tier } = await start('', { deletion_grace: '0s' });
-        const purging = await slowView(tier.folder, '.seg', async (_, gone) => {
+        const purging = await slowView(tier.folder, '.seg', async () => {
             await command(peer, 'stream', 'purge', 'S', '--force');
-            await gone();
+            await until('all segments are deleted', async () => files(tier.folder, '.seg').length === 0);
         });
         assert.match(await command(peer, 'tier', 'verify', '-c', purging), /0 of 0 segments/);
         await settled(peer, 'S', 0);
