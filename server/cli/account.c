@@ -62,14 +62,6 @@ static slice stream_names(void)
     return api_list(SLICE_LIT("streams"), SLICE_LIT("STREAM.NAMES"), SLICE_LIT("{}"), "streams");
 }
 
-/* Returns an empty slice if the stream is gone. */
-static slice info_of(const char *name)
-{
-    slice reply = api_try(cli_format("STREAM.INFO.%s", name), SLICE_EMPTY);
-    return api_error(reply) == API_STREAM_NOT_FOUND ? SLICE_EMPTY
-                                                    : api_check(reply, cli_format("stream %s", name));
-}
-
 static void print_step(size_t step, struct account_streams all, const struct account_stream *s, slice result)
 {
     output_line("[%zu/%zu] %s: %.*s", step, all.count, s->name, CLI_S(result));
@@ -94,7 +86,7 @@ static struct account_streams list_account(void)
             continue;
         if (!name_is_token(name))
             cli_fail(CLI_FAILED, "the server lists a stream with the invalid name \"%s\"", name);
-        if ((info = info_of(name)).len > 0)
+        if ((info = api_stream_info(name)).len > 0)
             all.items[all.count++] =
                 (struct account_stream){.name = name, .config = json_get(info, "config"), .info = info};
     }
@@ -113,7 +105,7 @@ static void run_account_backup(void)
     struct account_stream **in_order = cli_alloc(all.count * sizeof(struct account_stream *));
     account_order_backup(all);
     for (struct account_stream *s; (s = account_order_next(all)) != NULL;) {
-        if (info_of(s->name).len == 0) {
+        if (api_stream_info(s->name).len == 0) {
             print_step(++step, all, s, SLICE_LIT("was deleted meanwhile"));
             continue;
         }

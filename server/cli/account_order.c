@@ -119,7 +119,7 @@ void account_order_backup(struct account_streams all)
 
 static int64_t last_sequence(const struct account_stream *s)
 {
-    return json_get_int(api_try(cli_format("STREAM.INFO.%s", s->name), SLICE_EMPTY), "state.last_seq");
+    return json_get_int(api_stream_info(s->name), "state.last_seq");
 }
 
 /* Returns whether the mirror gets all that its origin has now. */
@@ -164,8 +164,8 @@ void account_order_review(struct account_stream *const *saved, size_t count)
         const struct account_stream *s = saved[i];
         if (keeps_messages(s) || slice_starts(slice_str(s->name), SLICE_LIT("$MQTT_")))
             continue;
-        slice now = api_try(cli_format("STREAM.INFO.%s", s->name), SLICE_EMPTY);
-        if (grown != NULL && removed_count(now) > removed_count(s->info))
+        slice now = api_stream_info(s->name);
+        if (grown != NULL && (now.len == 0 || removed_count(now) > removed_count(s->info)))
             cli_note("warning: the backup can lack jobs that workers have moved meanwhile from %s to a queue "
                      "that was saved before it, such as %s",
                      s->name, grown->name);

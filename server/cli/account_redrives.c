@@ -21,18 +21,9 @@ void account_redrives_watch(struct account_stream *origin, struct account_stream
     origin->routes = r;
 }
 
-/* Returns an empty slice if the stream has been deleted. */
-static slice state_of(const struct account_stream *s)
-{
-    slice reply = api_try(cli_format("STREAM.INFO.%s", s->name), SLICE_EMPTY);
-    return api_error(reply) == API_STREAM_NOT_FOUND
-               ? SLICE_EMPTY
-               : json_get(api_check(reply, cli_format("stream %s", s->name)), "state");
-}
-
 static int64_t removed_from(const struct account_stream *s)
 {
-    slice state = state_of(s);
+    slice state = json_get(api_stream_info(s->name), "state");
     return (int64_t)((uint64_t)json_get_int(state, "last_seq") - (uint64_t)json_get_int(state, "messages"));
 }
 
@@ -54,7 +45,7 @@ void account_redrives_before(struct account_stream *s)
 static void check_consumers(const struct account_stream *origin, const struct account_stream *dead)
 {
     static const char mark[] = "midge_dead_letter.no_redrive_since";
-    slice now = state_of(origin).len > 0 ? consumers_of(origin) : SLICE_EMPTY;
+    slice now = api_stream_info(origin->name).len > 0 ? consumers_of(origin) : SLICE_EMPTY;
     for (struct json_walk was = json_walk_of(origin->consumers); json_next(&was);) {
         slice name = json_get(was.value, "name"), since = json_get(was.value, mark);
         for (struct json_walk is = json_walk_of(now); since.len > 0 && json_next(&is);) {

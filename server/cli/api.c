@@ -100,6 +100,13 @@ slice api_check(slice reply, slice what)
     return reply;
 }
 
+slice api_stream_info(const char *name)
+{
+    slice reply = api_try(cli_format("STREAM.INFO.%s", name), SLICE_EMPTY);
+    return api_error(reply) == API_STREAM_NOT_FOUND ? SLICE_EMPTY
+                                                    : api_check(reply, cli_format("stream %s", name));
+}
+
 /* A page may also list what it names as missing, with a state of zeroes. */
 static bool is_missing(slice page, slice item)
 {

@@ -24,6 +24,8 @@ static inline slice api_call(slice what, slice suffix, slice body)
 {
     return api_check(api_try(suffix, body), what);
 }
+/* Returns an empty slice if the stream does not exist, and fails on any other error. */
+slice api_stream_info(const char *name);
 /* Returns the array `member` of all pages of a list. Names what the cluster could not reach on stderr. */
 slice api_list(slice what, slice suffix, slice body, const char *member);
 /* Publishes to a stream and returns the PubAck. It sends the message again after "no responders", and after

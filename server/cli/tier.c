@@ -634,10 +634,10 @@ static bool withdraw(const char *name, slice info)
  */
 static bool has_begun(struct choice c, const char *name)
 {
-    slice info = api_try(cli_format("STREAM.INFO.%s", name), SLICE_EMPTY);
-    if (api_error(info) == API_STREAM_NOT_FOUND)
+    slice info = api_stream_info(name);
+    if (info.len == 0)
         return false;
-    slice metadata = json_get(api_check(info, cli_format("stream %s", name)), "config.metadata");
+    slice metadata = json_get(info, "config.metadata");
     if (!slice_starts(json_get_text(json_get_key(metadata, SLICE_LIT(TIER_RECOVER_KEY)), ""),
                       slice_str(location_of(c))))
         cli_fail(CLI_FAILED, "stream %s exists already; see --replace", name);
@@ -683,6 +683,24 @@ static void require_same_user(const struct tier_listing *l, struct choice c)
                  (unsigned)st.st_uid);
 }
 
+/* Fails unless the stream is empty, missing, or the checkpoint's own. An offline stream cannot tell, and is a
+ * usual reason for a recovery. */
+static void require_same_stream(struct choice c, const char *name)
+{
+    enum { OFFLINE = 10118, OFFLINE_WITH_REASON = 10194 };
+    slice info = api_try(cli_format("STREAM.INFO.%s", name), SLICE_EMPTY);
+    int64_t error = api_error(info);
+    if (error == OFFLINE || error == OFFLINE_WITH_REASON)
+        cli_note("warning: the existing stream %s is offline, and may not be the one of this checkpoint",
+                 name);
+    else if (error != API_STREAM_NOT_FOUND)
+        api_check(info, cli_format("stream %s", name));
+    if (json_get_int(info, "state.messages") > 0 &&
+        !slice_eq_str(json_get_text(info, "state.midge_tier.prefix"), c.stream->prefix))
+        cli_fail(CLI_FAILED, "the existing stream %s has messages, and is not the one of this checkpoint",
+                 name);
+}
+
 /* The marker of an owner ends the stream's claim. So its deletion removes no object, even from a full bucket
  * or without a grace period. */
 static void remove_existing(struct choice c, const char *name)
@@ -690,15 +708,11 @@ static void remove_existing(struct choice c, const char *name)
     char key[BUCKET_KEY_MAX];
     struct bucket_error e;
     const struct tier_listing *l = tier_connect(config_file());
-    slice info = api_try(cli_format("STREAM.INFO.%s", name), SLICE_EMPTY), state = json_get(info, "state");
     if (flag_on("read-only"))
         cli_fail(CLI_USAGE, "--replace writes to the tier, which --read-only forbids");
     require_writable(l);
     require_same_user(l, c);
-    if (json_get_int(state, "messages") > 0 &&
-        !slice_eq_str(json_get_text(json_get(state, "midge_tier"), "prefix"), c.stream->prefix))
-        cli_fail(CLI_FAILED, "the existing stream %s has messages, and is not the one of this checkpoint",
-                 name);
+    require_same_stream(c, name);
     output_confirm("delete stream %s with its consumers and the messages that its tier lacks", name);
     uint32_t next = c.checkpoint->c.manifest.recoveries + 1;
     while (tier_has_owner(c.stream, next))

@@ -308,6 +308,28 @@ await runAll({
         return peer;
     },
 
+    async 'a recovery replaces neither another stream with messages nor one that it cannot check'() {
+        const { peer } = await start();
+        const replace = ['--replace', '--id', (await listed(peer, 'S')).id];
+        await command(peer, 'stream', 'rm', 'S', '--force');
+        await command(peer, 'stream', 'add', 'S', '--subjects', 'S.*');
+        await publish(peer, 'new');
+        assert.match((await recover(peer, 'S', ...replace)).text, /is not the one of this checkpoint/);
+        await peer.stop();
+        configure(peer, (text) => `${text}\nmappings { '$JS.API.STREAM.INFO.S': failing }`);
+        await peer.restart();
+        const nc = await peer.connect();
+        let error = { code: 503, err_code: 10023, description: 'insufficient resources' };
+        nc.subscribe('failing', { callback: (_, request) => request.respond(JSON.stringify({ error })) });
+        await nc.flush();
+        assert.match((await recover(peer, 'S', ...replace)).text, /insufficient resources/);
+        error = { code: 500, err_code: 10118, description: 'stream is offline' };
+        assert.match((await midge(peer, 'tier', 'recover', 'S', '-c', peer.config, ...replace)).text, /may not be the one.*--force/s);
+        assert.equal((await nc.request('S.0', 'newer', { timeout: 10000 })).json().seq, 2);
+        await nc.close();
+        return peer;
+    },
+
     async 'a recovery can lift the limit that has removed its messages, and passes over a tier that was turned off'() {
         const { peer } = await start();
         const older = ['--replace', '--checkpoint', (await listed(peer, 'S')).checkpoint_name];

@@ -588,6 +588,23 @@ def test_a_job_that_moves_during_an_account_backup_causes_a_warning(p):
     assert b"meanwhile from B to a queue" in warnings("pub -J A job", "stream rmm B 1 -f")
 
 
+def test_an_account_backup_fails_if_it_cannot_check_a_queue(p):
+    p.program = MIDGE
+    server, port = p.serve("jetstream { store_dir: js }")
+    for name in "AB":
+        p.run("stream", "add", name, "--retention", "work")
+    p.start("reply", "offline", '{"error":{"code":500,"err_code":10118,"description":"stream is offline"}}')
+
+    def take_offline():
+        with open(p.dir / "s.conf", "a") as config:
+            config.write("mappings { '$JS.API.STREAM.INFO.A': offline }")
+        server.send_signal(signal.SIGHUP)
+        while "Reloaded server configuration" not in (p.dir / "s.log").read_text():
+            time.sleep(0.02)
+    proxy = pausing_proxy(port, b"STREAM.SNAPSHOT.B", take_offline)
+    assert "stream A: stream is offline" in p.run("account", "backup", "b", "-s", f"127.0.0.1:{proxy}", code=REFUSED)
+
+
 def test_interrupted_account_backup(p):
     port, b = small_account(p), p.dir / "b"
     first = p.run("account", "verify", "b")
