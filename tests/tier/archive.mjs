@@ -58,10 +58,11 @@ await runAll({
     },
 
     async 'a crowded manifest merges full segments in pairs'() {
-        const [SEGMENTS, COUNT, SIZE] = [200000, 16000, 16384];
-        // An interval that ended during the publishes would make a partial segment, and so other pairs.
+        const [SEGMENTS, COUNT, SIZE, WINDOW] = [200000, 16000, 16384, 32];
+        // Partial segments would make other pairs. So no interval ends during the publishes, and the window is small,
+        // because a segment leaves out the messages that still wait for their fsync.
         const { peer, nc, last } = await open(SEGMENTS, 52, '1h');
-        await succeeds(libnats([peer], 'S', 'publish', COUNT, SIZE));
+        await succeeds(libnats([peer], 'S', 'publish', COUNT, SIZE, WINDOW));
         const { config } = await api(nc, 'INFO');
         config.metadata['midge.tier.upload_interval'] = '5s';
         assert.equal((await api(nc, 'UPDATE', config)).error, undefined);

@@ -1,9 +1,9 @@
-/* tier-libnats URLS STREAM publish|replay|pull COUNT SIZE: an ordinary libnats program for the tier's tests
- * and benchmark.
+/* tier-libnats URLS STREAM publish|replay|pull COUNT SIZE [WINDOW]: an ordinary libnats program for the
+ * tier's tests and benchmark.
  *
  * It fills an empty stream, whose subjects are STREAM.*, or reads it from the start and compares every byte.
  * A replay outlasts outages, and prints its position now and then. The last line is the number of seconds
- * that it took. */
+ * that it took. WINDOW is how many publishes may wait for their acks. */
 #include <inttypes.h>
 #include <nats/nats.h>
 #include <stdio.h>
@@ -153,7 +153,7 @@ int main(int argc, char **argv)
 {
     natsConnection *connection;
     jsOptions options;
-    require(argc == 6, "usage: URLS STREAM publish|replay|pull COUNT SIZE");
+    require(argc == 6 || argc == 7, "usage: URLS STREAM publish|replay|pull COUNT SIZE [WINDOW]");
     struct load l = {.stream = argv[2],
                      .count = strtoull(argv[4], NULL, 10),
                      .next = 1,
@@ -162,7 +162,7 @@ int main(int argc, char **argv)
     require(l.body != NULL, "out of memory");
     setvbuf(stdout, NULL, _IOLBF, 0);
     check(jsOptions_Init(&options));
-    options.PublishAsync.MaxPending = WINDOW_BYTES / (l.size + 1000);
+    options.PublishAsync.MaxPending = argc == 7 ? strtol(argv[6], NULL, 10) : WINDOW_BYTES / (l.size + 1000);
     options.PublishAsync.StallWait = SILENCE_MS;
     options.PublishAsync.ErrHandler = on_refusal;
     check(natsConnection_ConnectTo(&connection, argv[1]));
