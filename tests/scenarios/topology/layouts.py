@@ -69,6 +69,7 @@ class Cluster:
 
 class OperatorCluster(Cluster):
     """Three servers in operator mode. All accounts but the system account are pushed while the servers run."""
+    is_go = False
     admin = None  # a connection to the system account; it stays open, so that scenarios do not see its end in the log
 
     def configure(self, config):
@@ -92,6 +93,20 @@ class OperatorCluster(Cluster):
                 reply = next(line for line in self.admin if line.startswith((b"{", b"-ERR")))
                 if b'"code":200' not in reply:
                     raise Unsupported(f"a server refused an account: {reply!r}")
+        if self.is_go and self.jetstream:
+            self.prepare_go_servers()
+
+    def prepare_go_servers(self):
+        """Makes the servers exchange their statistics and load the accounts.
+
+        A Go server refuses a stream without its peers' statistics, or while another goroutine loads its account.
+        """
+        self.send("PUB $SYS.REQ.SERVER.PING 0\r\n")
+        for key in self.operator.accounts:
+            body = json.dumps({"acc": key, "subject": "any"})
+            self.send(f"PUB $SYS.REQ.ACCOUNT.NSUBS unheard {len(body)}\r\n{body}")
+        self.send("PING")
+        next(line for line in self.admin if line == b"PONG\r\n")
 
 
 class Gateway(Cluster):

@@ -5,6 +5,7 @@ the proxy. SIGHUP reloads all servers. SIGINT and SIGTERM stop them. The exit co
 then and exited with 0.
 """
 import signal
+import subprocess
 import sys
 import time
 
@@ -60,6 +61,8 @@ def main():
         signal.signal(number, lambda received, _frame: signals.append(received))
 
     layout = LAYOUTS[topology](name, read_config(path))
+    if topology == "operator":
+        layout.is_go = b"midge" not in subprocess.check_output([program, "--version"])
     nodes = layout.nodes
     layout.configure(read_config(path))
     for node in nodes:
