@@ -51,7 +51,7 @@ static slice account_info(void)
     connection_expect_denial(false);
     if (!known)
         cli_note("warning: the account's limits are not checked, because this user cannot read $JS.API.INFO");
-    return known ? m.payload : SLICE_EMPTY;
+    return known ? api_check(m.payload, SLICE_LIT("the limits of the account")) : SLICE_EMPTY;
 }
 
 /* The limit is shared by `copies` replicas. */

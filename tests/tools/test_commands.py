@@ -744,6 +744,17 @@ def test_replace_checks_before_it_deletes(p):
         assert p.json("stream", "ls") == ["A"]
 
 
+def test_replace_deletes_nothing_if_it_cannot_read_the_limits(p):
+    p.program = MIDGE
+    p.serve("jetstream { store_dir: js }\nmappings { '$JS.API.INFO': failing }")
+    p.start("reply", "failing", '{"error":{"code":503,"err_code":10008,"description":"unavailable"}}')
+    p.run("stream", "add", "A")
+    p.run("account", "backup", "b")
+    p.run("pub", "-J", "A", "newer")
+    assert "limits of the account: unavailable" in p.run("account", "restore", "b", "--replace", "-f", code=REFUSED)
+    assert p.json("stream", "info", "A")["state"]["messages"] == 1
+
+
 def test_a_finished_restore_is_not_resumed(p):
     small_account(p)
     assert "Deleted stream C" in p.run("account", "restore", "b", "--replace", "-f", "--chunk-size", "3KB")
