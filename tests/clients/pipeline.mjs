@@ -355,22 +355,30 @@ async function aSourceDrainsEveryJobOfAQueue(a) {
     await holds(a, 'DRAINED', 0);
 }
 
-async function walk(a, disturb) {
+const DAILY_USE = [aRedriveReachesOneConsumerOnce, aKeyStopsAtItsDeadLetter, anUndeliveredMessageExpires,
+    aLargeDeadLetterNamesItsOriginal, aSourcedMessageOfTheLargestSizeIsRestored, aLateAnswerSparesTheNextWorker,
+    aRestoredQueueRepeatsNoFinishedJob, aRestoredConsumerKeepsItsLastPerSubject, aNewFilterKeepsADeadLetter];
+const OBSTACLES = [aRedriveEvictsNothing, aDeadLetterStaysWhileALimitCanTakeItsMessage, aRedriveEndsAlthoughItsJobsFailAgain,
+    aFailedRedriveIsRepeatedOrReleased, aStoppedKeyNeedsNoDeadLetter, aMessageExpiresBetweenDeliveries,
+    aFirstRedriveGetsItsReplies, aChangedSourceKeepsItsBacklog, aSourceDrainsEveryJobOfAQueue, mistakesAreReported];
+
+async function walk(a, steps, disturb) {
     await a.stream({ name: 'DEAD', subjects: ['dead.>'], duplicate_window: 3600e9 });
-    for (const step of [aRedriveReachesOneConsumerOnce, aKeyStopsAtItsDeadLetter, anUndeliveredMessageExpires,
-        aLargeDeadLetterNamesItsOriginal, aSourcedMessageOfTheLargestSizeIsRestored, aLateAnswerSparesTheNextWorker,
-        aRestoredQueueRepeatsNoFinishedJob, aRestoredConsumerKeepsItsLastPerSubject, aNewFilterKeepsADeadLetter,
-        aRedriveEvictsNothing, aDeadLetterStaysWhileALimitCanTakeItsMessage, aRedriveEndsAlthoughItsJobsFailAgain,
-        aFailedRedriveIsRepeatedOrReleased, aStoppedKeyNeedsNoDeadLetter, aMessageExpiresBetweenDeliveries,
-        aFirstRedriveGetsItsReplies, aChangedSourceKeepsItsBacklog, aSourceDrainsEveryJobOfAQueue, mistakesAreReported])
+    for (const step of steps)
         await step(a, disturb);
 }
+
+const walkInCluster = (steps) => withCluster([], async (peers) => {
+    const a = await Admin.connect(peers[0], 3);
+    await walk(a, steps, (stream, name) => a.changeLeader(stream, name));
+    await a.nc.close();
+});
 
 await runAll({
     async 'on one server that restarts'() {
         const peer = await Peer.start('jetstream {}');
         const a = await Admin.connect(peer, 1, { reconnect: true, maxReconnectAttempts: -1, reconnectTimeWait: 50 });
-        await walk(a, async (stream, name) => {
+        await walk(a, [...DAILY_USE, ...OBSTACLES], async (stream, name) => {
             await peer.stop();
             await peer.restart();
             await until('the client has reconnected', async () => Boolean(await a.api('INFO', {}, { timeout: 200 })));
@@ -382,11 +390,8 @@ await runAll({
         return peer;
     },
 
-    'on three servers whose leaders change': () => withCluster([], async (peers) => {
-        const a = await Admin.connect(peers[0], 3);
-        await walk(a, (stream, name) => a.changeLeader(stream, name));
-        await a.nc.close();
-    }),
+    'daily use on three servers whose leaders change': () => walkInCluster(DAILY_USE),
+    'obstacles on three servers whose leaders change': () => walkInCluster(OBSTACLES),
 
     async 'permissions hold for settings on a stream, for every key, and for a redrive'() {
         const peer = await Peer.start(`jetstream {}
