@@ -1,6 +1,7 @@
 #include "server/operator/claims_private.h"
 
 #include "delivery/event.h"
+#include "net/await.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -92,6 +93,16 @@ static void answer(struct claims_call *call)
     free(json.ptr);
 }
 
+static void complete(void *ctx, bool stalled)
+{
+    struct claims_call *call = ctx;
+    (void)stalled; /* A shard that waits for its disk applies the change later. */
+    if (call->tag != CLAIMS_REPLY)
+        answer(call);
+    free(call->texts.ptr);
+    free(call);
+}
+
 static void done(struct jwt_account_task *task)
 {
     struct claims_call *call = (struct claims_call *)task;
@@ -101,10 +112,12 @@ static void done(struct jwt_account_task *task)
     }
     if (call->tag == CLAIMS_UPDATE || call->tag == CLAIMS_UPDATE_ANY)
         account_searches_retry(jwt_accounts_searches(call->claims->jwt_accounts), slice_str(call->about));
-    if (call->tag != CLAIMS_REPLY)
-        answer(call);
-    free(call->texts.ptr);
-    free(call);
+    /* Each loop applies a push or a deletion to its own connections, and the reply confirms that. */
+    const struct claims *c = call->claims;
+    if (call->told && call->reply.len > 0 && c->account != NULL && !c->loop->stopping)
+        net_await_all(c->loop, complete, call);
+    else
+        complete(call, false);
 }
 
 /* ---- requests ---- */

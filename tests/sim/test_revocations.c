@@ -520,7 +520,51 @@ static void test_a_cluster_checks_the_wills_of_a_crashed_member(void)
     }
 }
 
+/* Returns how many subscribers get a message that is published after the reply to the push. */
+static unsigned receivers_after_push(uint64_t seed, const char *before, const char *after)
+{
+    enum { LOOPS = 4 };
+    const struct sim_options slow_loops = {.stall_one_in = 3, .stall = SECOND / 20};
+    struct sim_client *subscribers[LOOPS];
+    unsigned count = 0;
+    server = sim_server_with_disk_in(seed, LOOPS, operator_config(1, ""), &slow_loops);
+    struct sim_client *admin = bearer(server, SYSTEM, 0, "");
+    CU_ASSERT(push(account_jwt(TRUSTED, OWNER, 0, "\"exports\":[{\"subject\":\"o\",\"type\":\"stream\"}],")));
+    CU_ASSERT(push(account_jwt(TRUSTED, IMPORTER, 0, before)));
+    struct sim_client *publisher = bearer(server, OWNER, 0, "");
+    for (size_t i = 0; i < LOOPS; i++) {
+        subscribers[i] = bearer(server, IMPORTER, 0, "");
+        sim_client_send(subscribers[i], "SUB o 1\r\n");
+        sim_client_sync(subscribers[i]);
+    }
+    const char *jwt = account_jwt(TRUSTED, IMPORTER, 0, after), *text;
+    sim_client_send(admin, "SUB r 1\r\nPUB $SYS.REQ.CLAIMS.UPDATE r %zu\r\n%s\r\n", strlen(jwt), jwt);
+    sim_client_expect(admin, "jwt updated");
+    sim_client_send(publisher, "PUB o 0\r\n\r\n");
+    sim_server_run(server, SECOND);
+    for (size_t i = 0; i < LOOPS; i++) {
+        sim_client_settle(subscribers[i], &text);
+        count += occurrences(text, "MSG o");
+    }
+    sim_server_free(server);
+    return count;
+}
+
+static void test_a_push_is_in_force_at_its_reply(void)
+{
+    char imports[256], revokes[512];
+    snprintf(imports, sizeof imports,
+             "\"imports\":[{\"subject\":\"o\",\"type\":\"stream\",\"account\":\"%s\"}],", account_key(OWNER));
+    snprintf(revokes, sizeof revokes, "%s\"revocations\":{\"*\":2},", imports);
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        CU_ASSERT_EQUAL(receivers_after_push(seed, "", imports), 4);
+        CU_ASSERT_EQUAL(receivers_after_push(seed, imports, ""), 0);
+        CU_ASSERT_EQUAL(receivers_after_push(seed, imports, revokes), 0);
+    }
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(test_a_push_is_in_force_at_its_reply),
     UNIT_TEST(test_a_callout_user_ends_with_the_times_that_it_presented),
     UNIT_TEST(test_a_callout_user_ends_when_the_jwt_that_it_presented_is_revoked),
     UNIT_TEST(test_a_revocation_during_the_callout_counts),
