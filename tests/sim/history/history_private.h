@@ -154,6 +154,7 @@ void check_dead_letters(struct play *);
 /* ---- reference.c: each returns whether a known fault of the Go server would affect the step */
 bool go_mishandles_purge(const struct play *, bool filtered);
 bool go_miscounts_purge(const struct play *, unsigned filter, unsigned below, unsigned keep);
+bool go_miscounts_rollup(const struct play *, struct model_msg);
 bool go_mishandles_removal(const struct play *);
 
 /* ---- stream.c */

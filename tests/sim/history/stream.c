@@ -182,7 +182,7 @@ static void draw_headers(struct play *p, struct outgoing *o)
 {
     struct model_msg *m = &o->msg;
     m->rollup = !one_in(p, 12) ? MODEL_NO_ROLLUP : one_in(p, 4) ? MODEL_ROLLUP_ALL : MODEL_ROLLUP_SUBJECT;
-    if (go_mishandles_purge(p, m->rollup == MODEL_ROLLUP_SUBJECT))
+    if (go_mishandles_purge(p, m->rollup == MODEL_ROLLUP_SUBJECT) || go_miscounts_rollup(p, *m))
         m->rollup = MODEL_NO_ROLLUP;
     if (m->rollup != MODEL_NO_ROLLUP)
         add(o->headers, "Nats-Rollup: %s\r\n", m->rollup == MODEL_ROLLUP_ALL ? "all" : "sub");
