@@ -4,7 +4,6 @@
 #include "unit.h"
 
 #include <inttypes.h>
-#include <sys/mman.h>
 
 #define MANY   5000
 #define WINDOW 1000
@@ -115,29 +114,6 @@ static void test_resize_in_steps(void)
     msg_ids_free(&t);
 }
 
-static void test_outgrown_ring_returns_its_pages(void)
-{
-    enum { FULL = 1 << 17, PAGE = 64 << 10 };
-    struct msg_ids t = table();
-    uint64_t last = 0;
-    unsigned char resident = 1;
-    while (last <= FULL || t.old.cap > FULL / 4) {
-        last++;
-        add(&t, last, last, 0);
-    }
-    CU_ASSERT_FATAL(t.old.cap > 0 && t.old.used == 0);
-    char *middle = (char *)t.old.entries + (2 << 20);
-    CU_ASSERT(mincore(middle - (uintptr_t)middle % PAGE, 1, &resident) == 0 && (resident & 1) == 0);
-    check_range(&t, 1, last);
-    for (int i = 0; i < 4; i++) {
-        last++;
-        add(&t, last, last, 0);
-    }
-    CU_ASSERT_PTR_NULL(t.old.entries);
-    check_range(&t, 1, last);
-    msg_ids_free(&t);
-}
-
 static void test_file(void)
 {
     struct msg_ids t = table(), other = {.seed = 1};
@@ -213,6 +189,6 @@ static void test_numbers(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(test_like_a_list),          UNIT_TEST(test_numbers),
     UNIT_TEST(test_resize_in_steps),      UNIT_TEST(test_file),
-    UNIT_TEST(test_file_of_another_hash), UNIT_TEST(test_outgrown_ring_returns_its_pages),
+    UNIT_TEST(test_file_of_another_hash),
 };
 UNIT_MAIN("message ids", tests)

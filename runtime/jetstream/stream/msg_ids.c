@@ -5,7 +5,6 @@
 #include "store/format/hash.h"
 
 #include <assert.h>
-#include <sys/mman.h>
 
 struct msg_id {
     uint64_t hash;
@@ -15,13 +14,12 @@ struct msg_id {
     int64_t ts;
 };
 
-#define RING_MIN     ((size_t)16)
-#define RING_MAX     ((size_t)1 << 31)
-#define MOVE_AHEAD   16                  /* entries between the prefetch of a slot and its use */
-#define DISCARD_UNIT ((size_t)256 << 10) /* bytes; a multiple of every page size */
-#define VERSION      2
-#define ENTRY_USUAL  18 /* bytes in a file, if ids come less than ten seconds apart */
-#define HEAD         41 /* version, count, through, seeds, sample */
+#define RING_MIN    ((size_t)16)
+#define RING_MAX    ((size_t)1 << 31)
+#define MOVE_AHEAD  16 /* entries between the prefetch of a slot and its use */
+#define VERSION     2
+#define ENTRY_USUAL 18 /* bytes in a file, if ids come less than ten seconds apart */
+#define HEAD        41 /* version, count, through, seeds, sample */
 
 /* ---- one ring ---- */
 
@@ -49,7 +47,7 @@ static uint32_t filter_bit(const struct msg_id_ring *r, const struct msg_id *m)
 
 static struct msg_id *find_in(const struct msg_id_ring *r, const struct msg_id *key)
 {
-    if (r->used == 0 || (filter_bit(r, key) & ~*slot_of(r, key->hash)) != 0)
+    if (r->cap == 0 || (filter_bit(r, key) & ~*slot_of(r, key->hash)) != 0)
         return NULL;
     for (uint32_t at = *slot_of(r, key->hash) & head_mask(r); at != 0;) {
         struct msg_id *m = &r->entries[at - 1];
@@ -92,15 +90,6 @@ static void free_ring(struct msg_id_ring *r)
     free(r->entries);
     free(r->slots);
     *r = (struct msg_id_ring){0};
-}
-
-/* Shortens an empty ring by DISCARD_UNIT, and returns as much of its memory to the kernel. */
-static void discard_end(struct msg_id_ring *r)
-{
-    assert(r->used == 0 && r->cap * sizeof(struct msg_id) >= 2 * DISCARD_UNIT);
-    r->cap -= DISCARD_UNIT / sizeof(struct msg_id);
-    char *end = (char *)&r->entries[r->cap];
-    (void)madvise(end - (uintptr_t)end % DISCARD_UNIT, DISCARD_UNIT, MADV_DONTNEED); /* only advice */
 }
 
 /* ---- both rings ---- */
@@ -149,16 +138,8 @@ static void move_some(struct msg_ids *t, size_t most)
         link_at(r, entry_at(r, 0), m);
         m->seq = 0;
     }
-    if (t->old.used > 0 || t->old.cap == 0)
-        return;
-    /* An allocator keeps freed pages for a while, but no later ring fits into them. In a burst, the outgrown
-     * rings would take more memory than the table. */
-    for (; t->old.cap * sizeof(struct msg_id) >= 2 * DISCARD_UNIT && used(t) > 0; most -= MSG_IDS_MOVE_STEP) {
-        if (most < MSG_IDS_MOVE_STEP)
-            return;
-        discard_end(&t->old);
-    }
-    free_ring(&t->old);
+    if (t->old.used == 0 && t->old.cap > 0)
+        free_ring(&t->old);
 }
 
 /* Starts a resize. The ids must fill at most half of `cap`: the other half is more than what is added before

@@ -18,7 +18,7 @@
 struct msg_id;
 
 struct msg_id_ring {
-    struct msg_id *entries; /* `cap` of them; `cap` is a power of two unless the ring is empty */
+    struct msg_id *entries; /* `cap` of them; `cap` is 0 or a power of two */
     uint32_t *slots;        /* `cap` hash buckets, each the head of a chain in the ring */
     size_t cap;
     size_t begin; /* index of the oldest entry */
