@@ -208,6 +208,14 @@ static void remember(struct client *c)
     closed_ring_add(c->host->closed, v);
 }
 
+/* Stops counting the client against max_connections. */
+static void release_place(struct client *c)
+{
+    if (c->counted)
+        ledger_release(&c->host->connections, 1);
+    c->counted = false;
+}
+
 void client_close(struct client *c, enum close_reason why)
 {
     if (c->conn.closing)
@@ -225,13 +233,17 @@ void client_close(struct client *c, enum close_reason why)
     if (c->speech != NULL)
         c->speech->last_words(c, why);
     net_conn_seal(&c->conn);
-    client_log(c, LOG_DBG, "Client connection closed: %s", close_reason_text(why));
+    /* Whoever learns of the close may connect at once. Only a shutdown keeps the place, because lame duck
+     * mode uses that count to wait until the output is written. */
+    if (why != CLOSE_SHUTDOWN)
+        release_place(c);
     remember(c);
     if (c->speech != NULL)
         c->speech->leaving(c, why);
     client_drop_all_subs(c);
     struct account *account = c->principal.account;
     client_unbind(c);
+    client_log(c, LOG_DBG, "Client connection closed: %s", close_reason_text(why));
     c->principal.account =
         account != NULL ? account : c->turned_away; /* whose connections are one less now */
     client_report(c, CLIENT_LEFT, close_reason_text(why), false);
@@ -252,9 +264,7 @@ static void on_closed(struct net_conn *conn)
         client_close(c, CLOSE_SHUTDOWN);
         c->conn.closing = true;
     }
-    if (c->counted)
-        ledger_release(&c->host->connections, 1);
-    c->counted = false;
+    release_place(c);
 }
 
 static void on_free(struct net_conn *conn)
