@@ -9,12 +9,13 @@
 #define ARENA_CALL(i, f) "arena." TEXT_OF(i) "." f
 
 /* jemalloc reads this before main starts; MALLOC_CONF in the environment overrides it. Outboxes free their
- * chunks in every turn, so pages must stay for a moment, and chunks must fit into a thread's cache.
+ * chunks in every turn, so pages must stay for a moment, and chunks must fit into a thread's cache. A longer
+ * decay only adds up the outgrown tables and queues of a burst.
  *
  * By default jemalloc does not split a run of free pages that is 64 times as large as a request. A queue of
  * large messages leaves such runs whenever it drains, and the next messages would get new pages from the
  * kernel. lg_extent_max_active_fit removes that limit. */
-const char *malloc_conf = "dirty_decay_ms:2000,muzzy_decay_ms:0,max_background_threads:1,tcache_max:131072,"
+const char *malloc_conf = "dirty_decay_ms:500,muzzy_decay_ms:0,max_background_threads:1,tcache_max:131072,"
                           "lg_extent_max_active_fit:64";
 
 static bool in_background;
