@@ -19,6 +19,8 @@ struct load {
     int size;
     uint64_t *body;
     char subject[300];
+    natsSubscription **retired;
+    size_t retired_count;
 };
 
 static void require(bool ok, const char *what)
@@ -81,6 +83,19 @@ static bool take(struct load *l, natsMsg *m, uint64_t delivery)
     return true;
 }
 
+/* Ends a subscription, and keeps its memory until the connection is closed. Before version 3.6.1, libnats
+ * crashes if a message arrives while its subscription is destroyed (nats.c issue 637). */
+static void retire(struct load *l, natsSubscription *sub)
+{
+    natsStatus status = natsSubscription_Unsubscribe(sub);
+    /* During an outage, only the deletion of the ephemeral consumer may fail. */
+    require(!natsSubscription_IsValid(sub), natsStatus_GetText(status));
+    natsSubscription **grown = realloc(l->retired, (l->retired_count + 1) * sizeof(natsSubscription *));
+    require(grown != NULL, "out of memory");
+    grown[l->retired_count++] = sub;
+    l->retired = grown;
+}
+
 /* Reads with a new consumer, until that falls silent. */
 static void consume(struct load *l)
 {
@@ -107,7 +122,7 @@ static void consume(struct load *l)
         goes_on = take(l, m, delivery);
         natsMsg_Destroy(m);
     }
-    natsSubscription_Destroy(sub);
+    retire(l, sub);
 }
 
 static void replay(struct load *l)
@@ -171,6 +186,10 @@ int main(int argc, char **argv)
     (strcmp(argv[3], "publish") == 0 ? publish : strcmp(argv[3], "pull") == 0 ? pull : replay)(&l);
     printf("%.3f\n", (double)(nats_Now() - began) / 1000);
     jsCtx_Destroy(l.js);
+    natsConnection_Close(connection);
+    for (size_t i = 0; i < l.retired_count; i++)
+        natsSubscription_Destroy(l.retired[i]);
+    free(l.retired);
     natsConnection_Destroy(connection);
     free(l.body);
     return nats_CloseAndWait(SILENCE_MS) == NATS_OK ? 0 : 1;
