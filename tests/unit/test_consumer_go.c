@@ -519,17 +519,6 @@ static void their_consumer(struct play *p, const struct story *s)
     go_write(p->go, "SUB $JS.EVENT.*.CONSUMER.*.S.c 101\r\n", 36);
 }
 
-/* Nobody listens any more when the stream goes: what that tells waiting requests would reach the next story.
- */
-static void their_end(struct play *p)
-{
-    go_write(p->go, "UNSUB 101\r\n", 11);
-    for (unsigned i = 1; i <= INBOXES; i++)
-        their_subscription(p, inboxes[i - 1], false);
-    free(must(p, "$JS.API.STREAM.DELETE.S", ""));
-    go_write(p->go, "UNSUB 100\r\n", 11);
-}
-
 static void play(const struct story *s, struct go_server *go)
 {
     struct play *p = calloc(1, sizeof *p);
@@ -548,14 +537,14 @@ static void play(const struct story *s, struct go_server *go)
         their_consumer(p, s);
     steps(p, s->steps);
     rig_stop(&p->ours);
-    if (go != NULL)
-        their_end(p);
     free(p);
 }
 
 #include "consumer_stories.h"
 
-static void run(const struct story *stories, size_t count)
+/* Each story gets a Go server of its own. When the Go server deletes a stream while it still removes the
+ * files of an earlier one with that name, it leaves the messages for the next such stream. */
+static void play_on_new_server(const struct story *s)
 {
     struct go_server server, *go = go_server_program() != NULL ? &server : NULL;
     char dir[] = "/tmp/midge-consumer-XXXXXX";
@@ -563,13 +552,18 @@ static void run(const struct story *stories, size_t count)
         json_die("mkdtemp");
     if (go != NULL)
         go_start(go, dir, "", "", "");
-    for (size_t i = 0; i < count; i++) {
-        if (getenv("STORY") == NULL || strcmp(getenv("STORY"), stories[i].name) == 0)
-            play(&stories[i], go);
-    }
+    play(s, go);
     if (go != NULL)
         go_stop(go, SIGTERM);
     fixture_shell("rm -rf '%s'%s", dir, "");
+}
+
+static void run(const struct story *stories, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (getenv("STORY") == NULL || strcmp(getenv("STORY"), stories[i].name) == 0)
+            play_on_new_server(&stories[i]);
+    }
 }
 
 #define RUN(list) run(list, sizeof(list) / sizeof((list)[0]))
