@@ -520,7 +520,15 @@ static void test_a_cluster_checks_the_wills_of_a_crashed_member(void)
     }
 }
 
-/* Returns how many subscribers get a message that is published after the reply to the push. */
+static const char *deletion_jwt(uint8_t account)
+{
+    const struct jwt_head self = {.subject = slice_str(token_key(CODEC_NKEY_OPERATOR, TRUSTED)), .issued = 1};
+    return token_sign(CODEC_NKEY_OPERATOR, TRUSTED, self, "generic",
+                      token_format("\"accounts\":[\"%s\"],", account_key(account)));
+}
+
+/* Returns how many subscribers get a message that is published after the reply to the push. If `after` is
+ * NULL, the push deletes their account. */
 static unsigned receivers_after_push(uint64_t seed, const char *before, const char *after)
 {
     enum { LOOPS = 4 };
@@ -537,9 +545,11 @@ static unsigned receivers_after_push(uint64_t seed, const char *before, const ch
         sim_client_send(subscribers[i], "SUB o 1\r\n");
         sim_client_sync(subscribers[i]);
     }
-    const char *jwt = account_jwt(TRUSTED, IMPORTER, 0, after), *text;
-    sim_client_send(admin, "SUB r 1\r\nPUB $SYS.REQ.CLAIMS.UPDATE r %zu\r\n%s\r\n", strlen(jwt), jwt);
-    sim_client_expect(admin, "jwt updated");
+    const char *jwt = after != NULL ? account_jwt(TRUSTED, IMPORTER, 0, after) : deletion_jwt(IMPORTER),
+               *text;
+    sim_client_send(admin, "SUB r 1\r\nPUB $SYS.REQ.CLAIMS.%s r %zu\r\n%s\r\n",
+                    after != NULL ? "UPDATE" : "DELETE", strlen(jwt), jwt);
+    sim_client_expect(admin, after != NULL ? "jwt updated" : "deleted 1 accounts");
     sim_client_send(publisher, "PUB o 0\r\n\r\n");
     sim_server_run(server, SECOND);
     for (size_t i = 0; i < LOOPS; i++) {
@@ -560,6 +570,7 @@ static void test_a_push_is_in_force_at_its_reply(void)
         CU_ASSERT_EQUAL(receivers_after_push(seed, "", imports), 4);
         CU_ASSERT_EQUAL(receivers_after_push(seed, imports, ""), 0);
         CU_ASSERT_EQUAL(receivers_after_push(seed, imports, revokes), 0);
+        CU_ASSERT_EQUAL(receivers_after_push(seed, imports, NULL), 0);
     }
 }
 
