@@ -218,14 +218,13 @@ static bool has_interest(const struct model_stream *s, unsigned subject)
 }
 
 /* With discard new a message needs room, unless it replaces the oldest one of a full subject. The
- * leader of a replicated stream decides before it knows what the message replaces, or whether it is wanted.
- */
+ * leader of a replicated stream decides before it knows what the message replaces. */
 static bool is_refused(const struct model_stream *s, const struct model_msg *m)
 {
     const struct model_stream_config *c = &s->config;
     unsigned same = 1u << m->subject;
     bool replaces = over(c->max_per_subject, model_count(s, same) + 1);
-    if (!c->discard_new || (!m->stored && !c->replicated))
+    if (!c->discard_new || !m->stored)
         return false;
     if (replaces && c->discard_new_per_subject && m->rollup == MODEL_NO_ROLLUP)
         return true;
