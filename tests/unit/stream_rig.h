@@ -596,11 +596,15 @@ static inline void peer_fast(struct go_server *g, const struct step *s, char *an
     go_write(g, "UNSUB 9\r\nPING\r\n", 15);
     for (;;) {
         char *got = go_line(g);
-        bool pong = strcmp(got, "PONG") == 0;
+        bool pong = strcmp(got, "PONG") == 0, ping = strcmp(got, "PING") == 0;
         len = strncmp(got, "MSG ", 4) == 0 ? strtoul(strrchr(got, ' ') + 1, NULL, 10) : 0;
         free(got);
         if (pong)
             return;
+        if (ping) {
+            go_write(g, "PONG\r\n", 6);
+            continue;
+        }
         while (g->len < len + 2)
             go_fill(g);
         size_t at = strlen(answer);

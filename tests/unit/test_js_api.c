@@ -138,7 +138,11 @@ static const char *ask_go(struct go_server *g, unsigned n, const char *subject, 
     go_write(g, "\r\n", 2);
     if (silent)
         return "";
-    char *line = go_line(g);
+    char *line;
+    while (strcmp(line = go_line(g), "PING") == 0) {
+        free(line);
+        go_write(g, "PONG\r\n", 6);
+    }
     unsigned inbox = 0;
     CU_ASSERT_FATAL(sscanf(line, "MSG _I.%u 1 %zu", &inbox, &len) == 2 && len < sizeof(answer));
     CU_ASSERT_EQUAL(inbox, n);
