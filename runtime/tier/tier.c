@@ -453,8 +453,10 @@ int64_t tier_turn(struct tier *t, const struct tier_view *view)
     t->due = t->recall_waits ? view->now + ROOM_AGAIN : TIER_NEVER;
     if (t->saving.rolled_back)
         return view->now + TIER_SECOND;
-    if (!view->busy)
+    if (!view->busy) {
+        tier_compare_refreshed(t);
         tier_shed(t);
+    }
     probe_turn(t);
     if (t->flushes)
         review_flush(t);

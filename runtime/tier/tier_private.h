@@ -145,6 +145,7 @@ struct tier {
     uint64_t requests;       /* counts the clients' removals and updates */
     enum place_finding place;
     uint64_t loaded_version; /* of the manifest in tier.db at the start */
+    uint64_t uncompared;     /* the disk may lack messages of the segments up to this sequence */
     bool flushes;
     uint64_t flush_through;
 
@@ -226,6 +227,8 @@ void tier_report(struct tier *);
 enum store_rc tier_load(struct tier *);
 /* Brings the local store in line with a manifest that was just read or installed. */
 enum store_rc tier_align(struct tier *);
+/* Completes tier_align for the segments that were stale then, once their counts are exact. */
+void tier_compare_refreshed(struct tier *);
 /* Drops the local copy of the next evicted segment, once its record is durable. */
 void tier_shed(struct tier *);
 /* Calls `fn` for each part of the range in which the local store has no message. Returns the number of
