@@ -295,8 +295,10 @@ static enum stream_applied store_it(struct stream *s, struct incoming *d, int64_
     rc = roll_up(s, d, *seq);
     if (rc != STORE_OK)
         return not_stored(s, d, rc);
+    bool is_revocable = d->entry->more && d->entry->as_stored; /* an unfinished batch without a log */
     if (copied && !loop_ends_republish(s, &d->entry->message, now))
-        republish(s, copy_to, &(struct store_msg){*seq, d->ts, d->subject, d->hdr, d->data}, last);
+        republish(s, copy_to, &(struct store_msg){*seq, d->ts, d->subject, d->hdr, d->data}, last,
+                  is_revocable ? REPLY_MARK_OPEN : reply_mark(s));
     reply_puback(d, *seq, false);
     return STREAM_APPLIED;
 }

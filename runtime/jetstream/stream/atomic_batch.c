@@ -226,8 +226,8 @@ static void abandon_part(struct stream *s, uint64_t last, int64_t now)
     stream_wake(s, STREAM_NOW);
 }
 
-/* `d` is the message that ends the batch. */
-static void store_all(struct incoming *d, const struct atomic_batch *b, const struct byte_buf *checked,
+/* `d` is the message that ends the batch. Returns false if it has taken the batch back and replied. */
+static bool store_all(struct incoming *d, const struct atomic_batch *b, const struct byte_buf *checked,
                       bool eob)
 {
     struct stream *s = d->s;
@@ -259,11 +259,24 @@ static void store_all(struct incoming *d, const struct atomic_batch *b, const st
         abandon_part(s, st.last, d->now);
         if (!last || !refused)
             reply_error(s, reply, d->why, 0);
-        return;
+        return false;
     }
     if (is_replicated(s))
         owed_note_proposal(s, reply);
     hide_until_durable(s, st.last + 1, st.last + b->count);
+    return true;
+}
+
+/* No message is republished before the whole batch is durable, because a failure takes back all of it. */
+static void store_and_republish(struct incoming *d, const struct atomic_batch *b,
+                                const struct byte_buf *checked, bool eob)
+{
+    struct stream *s = d->s;
+    size_t waiting = reply_queue_size(&s->waiting);
+    bool stored = store_all(d, b, checked, eob);
+    reply_queue_resolve(&s->waiting, waiting, reply_mark(s), stored ? STORE_OK : STORE_WRITE_FAILED);
+    if (reply_queue_size(&s->waiting) > waiting)
+        stream_wake(s, STREAM_NOW);
 }
 
 /* ---- a message of a batch ---- */
@@ -346,7 +359,7 @@ static enum verdict commit(struct incoming *d, struct atomic_batch *b, bool eob,
     (void)charge(d->s, b, -b->charged);
     enum verdict v = admit_all(d->s, b, d->now, reply, d->why, &checked);
     if (v == VERDICT_PASS)
-        store_all(d, b, &checked, eob);
+        store_and_republish(d, b, &checked, eob);
     buf_free(&checked);
     return v;
 }

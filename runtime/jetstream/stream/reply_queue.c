@@ -1,5 +1,6 @@
 #include "jetstream/stream/reply_queue.h"
 
+#include <assert.h>
 #include <stdalign.h>
 #include <stdlib.h>
 
@@ -77,6 +78,19 @@ void reply_queue_drop_first(struct reply_queue *w)
     w->head = w->len = 0;
     if (w->cap > KEEP_BYTES)
         reply_queue_free(w);
+}
+
+void reply_queue_resolve(struct reply_queue *w, size_t since, uint64_t mark, enum store_rc rc)
+{
+    assert(since <= reply_queue_size(w));
+    for (size_t at = w->head + since; at < w->len;) {
+        struct stored *s = (struct stored *)(void *)(w->ptr + at);
+        if (s->item.mark == REPLY_MARK_OPEN) {
+            s->item.mark = mark;
+            s->item.failed = rc != STORE_OK ? rc : s->item.failed;
+        }
+        at += s->size;
+    }
 }
 
 void reply_queue_fail(struct reply_queue *w, uint64_t durable, enum store_rc rc)

@@ -17,6 +17,9 @@ enum reply_kind {
     REPLY_CALLBACK,  /* a call of `done` with `ctx` and `count` */
 };
 
+/* The mark of an item that depends on writes which are still to come. reply_queue_resolve replaces it. */
+#define REPLY_MARK_OPEN UINT64_MAX
+
 struct reply_item {
     enum reply_kind kind;
     uint64_t mark;                 /* 0: the item depends on no write */
@@ -44,6 +47,14 @@ bool reply_queue_first(const struct reply_queue *, struct reply_item *);
 void reply_queue_drop_first(struct reply_queue *);
 /* Records the error in every item whose mark is above `durable`. */
 void reply_queue_fail(struct reply_queue *, uint64_t durable, enum store_rc);
+/* Returns the bytes that the items take. */
+static inline size_t reply_queue_size(const struct reply_queue *w)
+{
+    return w->len - w->head;
+}
+/* Gives `mark`, and the error if there is one, to the open items that were added since the queue had the size
+ * `since`. No item may have been removed meanwhile. */
+void reply_queue_resolve(struct reply_queue *, size_t since, uint64_t mark, enum store_rc);
 /* Frees the memory and leaves an empty queue. */
 void reply_queue_free(struct reply_queue *);
 

@@ -101,7 +101,7 @@ void headers_of_copy(struct codec_out *out, slice stream, const struct store_msg
     time_field(out, "Nats-Time-Stamp", m->ts);
 }
 
-void republish(struct stream *s, slice to, const struct store_msg *m, uint64_t last)
+void republish(struct stream *s, slice to, const struct store_msg *m, uint64_t last, uint64_t mark)
 {
     bool headers_only = s->config.republish.headers_only;
     struct codec_out *out = &s->copy_hdr;
@@ -119,5 +119,5 @@ void republish(struct stream *s, slice to, const struct store_msg *m, uint64_t l
                     &(struct stream_message){.subject = to,
                                              .hdr = codec_out_slice(out),
                                              .data = headers_only ? SLICE_EMPTY : m->data},
-                    reply_mark(s));
+                    mark);
 }

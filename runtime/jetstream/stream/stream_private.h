@@ -458,8 +458,8 @@ void mappings_free(struct mappings *);
 slice map_input(struct stream *, slice subject);
 /* Returns true and sets *to if this replica republishes messages on the subject. */
 bool republish_to(struct stream *, slice subject, int64_t now, slice *to);
-/* Sends the copy to `to` once it is durable. `last` is the previous sequence on the subject, or 0. */
-void republish(struct stream *, slice to, const struct store_msg *, uint64_t last);
+/* Sends the copy to `to` once `mark` is durable. `last` is the previous sequence on the subject, or 0. */
+void republish(struct stream *, slice to, const struct store_msg *, uint64_t last, uint64_t mark);
 /* Appends the message's headers and those that every copy gets (Nats-Stream, Nats-Subject, Nats-Sequence,
  * Nats-Time-Stamp), without the final empty line. */
 void headers_of_copy(struct codec_out *, slice stream, const struct store_msg *);
