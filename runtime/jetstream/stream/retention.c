@@ -19,7 +19,6 @@ struct need {
     bool consumed; /* a consumer has settled the message; otherwise only its position is known */
     bool matched, matched_worker;
     bool unproven; /* a sweep could not tell by the positions that the message was acknowledged */
-    bool reread;   /* a mirror or source starts at the message to verify its copy, and so repeats an ack */
 };
 
 /* Returns whether the consumer's position shows that a job which matches its filters was acknowledged. The
@@ -50,15 +49,6 @@ static bool began_after(const struct stream_consumer *m, uint64_t seq)
            seq <= s->skipped_through && s->filters == m->filter_digest && !m->ops->needs(m->consumer, seq);
 }
 
-static bool may_read_again(const struct consumer_config *c, uint64_t seq)
-{
-    char text[24];
-    if (!c->sourcing || c->opt_start_seq != seq)
-        return false;
-    snprintf(text, sizeof text, "%" PRIu64, seq);
-    return !slice_eq_str(js_metadata_get(&c->metadata, UNREAD_FROM_KEY), text);
-}
-
 static bool does_not_need(void *ctx, void *who)
 {
     struct need *n = ctx;
@@ -68,7 +58,6 @@ static bool does_not_need(void *ctx, void *who)
     if (!n->consumed && began_after(m, n->seq))
         return true;
     n->matched = true;
-    n->reread |= may_read_again(m->config, n->seq);
     n->matched_worker |= !consumer_is_copier(m->config);
     if (n->holder != NULL && n->holder->overrules(n->holder, m->config->durable_name, n->seq))
         return true;
@@ -108,8 +97,7 @@ static bool is_needed(struct stream *s, uint64_t seq, slice subject, bool consum
     if (n.unproven && !is_replicated(s)) /* retention_retry repeats this removal after a failed write. */
         buf_u64(&s->consumer_registry.unproven, seq);
     if (s->config.retention == RETENTION_WORKQUEUE)
-        return (!consumed || n.reread) &&
-               (!n.matched || (!n.matched_worker && absent_worker_may_need(s, seq)));
+        return !consumed && (!n.matched || (!n.matched_worker && absent_worker_may_need(s, seq)));
     if (!n.matched_worker && absent_awaited_may_need(s, seq))
         return true;
     return awaits_dead_letter(&s->consumer_registry, seq) ||
@@ -220,6 +208,25 @@ static bool is_early(struct stream *s, uint64_t seq)
     m->early_from = m->early_from == 0 || seq < m->early_from ? seq : m->early_from;
     m->early_to = seq > m->early_to ? seq : m->early_to;
     return true;
+}
+
+/* A mirror or source starts at its last message to verify its copy, and so repeats an ack. */
+static bool may_read_again(const struct consumer_config *c, uint64_t seq)
+{
+    char text[24];
+    if (!c->sourcing || c->opt_start_seq != seq)
+        return false;
+    snprintf(text, sizeof text, "%" PRIu64, seq);
+    return !slice_eq_str(js_metadata_get(&c->metadata, UNREAD_FROM_KEY), text);
+}
+
+/* A repeated ack finishes no job, so the positions of the consumers decide. */
+void stream_settled_by(struct stream *s, const struct consumer_config *c, uint64_t seq)
+{
+    if (s->config.retention != RETENTION_WORKQUEUE || seq == 0 || !may_read_again(c, seq))
+        stream_settled(s, seq);
+    else if (s->leads && !is_early(s, seq))
+        retention_sweep(s, seq);
 }
 
 static void look_at_early(struct stream *s)

@@ -174,6 +174,8 @@ size_t stream_consumer_count(const struct stream *);
  * acks. If retention allows, a later turn removes the message. Sequence 0 makes the stream check all
  * messages. Callbacks may call this function. */
 void stream_settled(struct stream *, uint64_t seq);
+/* The same for the consumer with that configuration, which may only be repeating an ack. */
+void stream_settled_by(struct stream *, const struct consumer_config *, uint64_t seq);
 /* Returns the highest sequence that may be shown to clients. Code that reads the store directly must stop
  * there. */
 uint64_t stream_visible(const struct stream *);

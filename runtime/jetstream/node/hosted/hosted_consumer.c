@@ -143,7 +143,10 @@ static enum consumer_verdict dead_letter(void *ctx, const struct consumer_messag
 static void settled(void *ctx, uint64_t seq)
 {
     struct hosted_consumer *c = ctx;
-    stream_settled(c->stream->engine, seq);
+    if (c->engine == NULL) /* during consumer_new */
+        stream_settled(c->stream->engine, seq);
+    else
+        stream_settled_by(c->stream->engine, consumer_config(c->engine), seq);
     hosted_stream_wake(c->stream);
 }
 

@@ -132,7 +132,8 @@ static void on_settled(void *ctx, uint64_t seq)
     struct consumer_group_status s;
     consumer_group_status(r->engine, &s);
     bool may_be_old = s.applied < r->stored_index || !hosted_stream_leads(r->member.stream);
-    stream_settled(r->member.stream->engine, may_be_old && consumer_is_copier(&r->config) ? 0 : seq);
+    stream_settled_by(r->member.stream->engine, &r->config,
+                      may_be_old && consumer_is_copier(&r->config) ? 0 : seq);
     hosted_stream_wake(r->member.stream);
 }
 
