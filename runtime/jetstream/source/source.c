@@ -387,10 +387,11 @@ bool sourcing_update(struct sourcing *s, int64_t now)
     if (ok)
         handovers_begin(s, now);
     struct upstream *mirror = find(s, SLICE_EMPTY);
-    if (mirror != NULL && mirror->placed && mirror->state == UPSTREAM_WAITING &&
-        upstream_is_resumed(mirror)) {
-        mirror->at = now;
-        sourcing_wake(s, now);
+    /* A check that is under way began before the resumption, and would only stop the mirror again. */
+    if (mirror != NULL && mirror->placed && mirror->state != UPSTREAM_SEALED && upstream_is_resumed(mirror) &&
+        (mirror->state == UPSTREAM_WAITING || mirror->check.step != CHECK_DONE)) {
+        stop(mirror);
+        request_at(mirror, now);
     }
     if (!ok || !changed)
         return ok;
