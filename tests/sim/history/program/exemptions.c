@@ -76,6 +76,9 @@ static const struct exemption exemptions[] = {
     {"partly-done", ALLOWED, DIFFERS,
      "^(publish . (pipelined|fast)|publish . each .*},\\{|fetch|ack.*('count'|TERM)|api.*(PURGE|REDRIVE|RELEASE)).*inconclusive",
      {NULL}},
+    /* A crash can keep a new deliver subject, and lose the early end of the ack waits that follows it. */
+    {"partly-done", ALLOWED, "^..C. state: /(ack_floor|num_)",
+     "^edit <C> .*deliver_subject.*" CRASH ".*inconclusive.*it has changed <C>", {"<C> .*max_deliver"}},
     /* A message above max_bytes evicts all others, which a crash can prevent after it has used its sequence. */
     {"partly-done", ALLOWED, "^. state: /message", "'size'.*" CRASH ".*inconclusive.*removed a new.*subject has more",
      {"<S> .*'max_bytes':1500"}},
