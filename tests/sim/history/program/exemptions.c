@@ -186,6 +186,8 @@ static const struct exemption exemptions[] = {
      {"<S> .*'discard':'new'", "^update <S> .*'interest'.*\n([^t].*\n)*(delete [MG]|.*'mirror':null|.*'sources':\\[]).*\n([^t].*\n)*event "}},
     /* So long it also counts against the limit for a client's sourcing consumers. */
     {"abandoned-consumer-expires-later", ALLOWED, " reply: [^}]*10026", "^consumer.*'sourcing':true", {COPIED, EVENT}},
+    /* A direct consumer is known only to the leader of its stream, and a single server counts it. */
+    {"direct-consumers-count-locally", ALLOWED, " reply: .*, not [^}]*10026", "^consumer.*'sourcing':true", {COPIED, CLUSTER}},
     /* The replay of its creation resets a consumer for sourcing, which repeats what is not acknowledged. */
     {"sourcing-consumer-starts-again", ALLOWED, "^..C. state: /(delivered|ack_floor)/consumer_seq is 0", EVENT,
      {CLUSTER, "^consumer <C> .*'sourcing':true"}},
