@@ -49,6 +49,9 @@ static const struct exemption exemptions[] = {
      "\\[[STG] removed a new message]", {EVICTS}},
     {"removed-before-it-is-copied", ALLOWED, "^[MGH] state: /message", "^tick",
      {"<S> .*('max_msg_size':1|'discard':'new')", "'max_age':[1-9]|TTL"}},
+    /* A full copy tries again between two evictions on its origin, or after both. */
+    {"removed-before-it-is-copied", ALLOWED, "^[MG] state: /message", "^publish S .*},\\{",
+     {"<S> .*'discard_new_per_subject':true", "^(stream|update) S .*'max_(msgs|bytes)':[1-9]"}},
     {"removed-before-it-is-copied", ALLOWED, "^[MG] state: /(message|state)", "^update S .*'interest'",
      {"<S> .*'discard':'new'"}},
     {"removed-before-it-is-copied", ALLOWED, "^S state: /message", "^update S .*'interest'",
@@ -101,6 +104,9 @@ static const struct exemption exemptions[] = {
      "\\[subject redelivers].*\\[reference redelivers]", {"^tick"}},
     /* A copy asks for a missing origin ever more rarely, and at once after a restart. */
     {"copy-waits-for-its-origin", ALLOWED, "^. state: ", "", {"lacks its origin", "is detached"}},
+    /* Each consumer that ends with its replica doubles the copy's heartbeat timeout, as a narrow link does. */
+    {"copy-waits-for-its-origin", ALLOWED, "^[MG] state: /message", "\\[<S> is detached]",
+     {"(event S (replace_peer|move|evacuate)(.|\n)*){4}"}},
     /* As in the Go server, each update of a mirror takes this field from its origin. */
     {"mirror-direct-follows-the-origin", ALLOWED, "^M state: /config/mirror_direct",
      "^event M (restore|scale|move|cancel_move)", {NULL}},
