@@ -15,9 +15,11 @@ bool store_is_loaded(struct store *);
 /* Tries to load such a store now. store_is_loaded has the result, and the log has the cause of a failure. */
 void store_load_again(struct store *);
 /* While `is_unfinished` returns true for its last sequence, a file store's reloads and maintenance evict
- * nothing by count or size. The owner is about to truncate that write, which must not displace older
- * messages. The function must not call the store. */
+ * nothing by count or size. The owner is about to truncate or complete that write, which must not displace
+ * older messages. The function must not call the store. */
 void store_watch_tail(struct store *, bool (*is_unfinished)(void *ctx, uint64_t last), void *ctx);
+/* Carries out the evictions that have waited for that. Maintenance repeats them after a failure. */
+void store_finish_tail(struct store *);
 /* Loads a message as store_load does, but blocks on the disk and never returns
  * STORE_AGAIN. That reads one window after a rebuild, and otherwise at most one block. */
 enum store_rc store_load_now(struct store *, uint64_t seq, struct store_msg *);

@@ -48,7 +48,7 @@ static bool note_write(struct incoming *d)
     const struct batch_range batch =
         d->entry->batch.len > 0 ? history_last_batch(d->s) : (struct batch_range){0};
     uint64_t place = d->seq <= batch.last ? d->seq - batch.first : 0;
-    if (d->entry->more && place == 0) {
+    if (d->entry->batch.len > 0 && place == 0) {
         size_t n = put_uv(room, d->entry->count);
         n += put_uv(room + n, zigzag(d->ts));
         if (!history_note(d, FACT_BATCH, SLICE_EMPTY, slice_make(room, n)))

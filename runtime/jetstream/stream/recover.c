@@ -144,17 +144,40 @@ enum store_rc recover_tail(struct stream *s, int64_t now)
     return rc;
 }
 
+/* Returns the next rollup from sequence `first` on that a crash may have cut short, or NULL. */
+static const struct fact *next_rollup(const struct stream *s, const struct fact *f, uint64_t first)
+{
+    do
+        f = facts_next(&s->facts, f);
+    while (f != NULL && (f->kind != FACT_ROLLUP || f->as_of < first || f->as_of <= s->history.closed_at));
+    return f;
+}
+
+/* What must precede the limits of a stream that ends at some sequence. The rollups of an atomic batch precede
+ * its evictions, whereas that of a single message follows them. */
+enum tail_work { TAIL_NOTHING, TAIL_CUT_BATCH, TAIL_ROLL_UP_BATCH };
+
+static enum tail_work tail_work_at(const struct stream *s, uint64_t last)
+{
+    const struct fact *f = facts_get_as_of(&s->facts, FACT_BATCH, SLICE_EMPTY, last);
+    if (f == NULL || f->as_of == 0 || is_replicated(s) || s->config.has_mirror)
+        return TAIL_NOTHING;
+    uint64_t stored = last - f->as_of + 1;
+    if (stored < fact_number(f))
+        return TAIL_CUT_BATCH;
+    return stored == fact_number(f) && next_rollup(s, NULL, f->as_of) != NULL ? TAIL_ROLL_UP_BATCH
+                                                                              : TAIL_NOTHING;
+}
+
 enum store_rc recover_rollups(struct stream *s)
 {
     TURN_EXEMPT(); /* A rollup is atomic with its message. */
     const struct batch_range batch = history_last_batch(s);
     uint64_t purged, first = batch.last == stream_last(s) ? batch.first : stream_last(s);
     enum store_rc rc = STORE_OK;
-    for (const struct fact *f = NULL; rc == STORE_OK && (f = facts_next(&s->facts, f)) != NULL;) {
-        if (f->kind == FACT_ROLLUP && f->as_of >= first && f->as_of > s->history.closed_at)
-            rc = store_purge(s->store, slice_eq_str(f->value, ">") ? SLICE_EMPTY : f->value, f->as_of, 0,
-                             &purged);
-    }
+    for (const struct fact *f = NULL; rc == STORE_OK && (f = next_rollup(s, f, first)) != NULL;)
+        rc =
+            store_purge(s->store, slice_eq_str(f->value, ">") ? SLICE_EMPTY : f->value, f->as_of, 0, &purged);
     return rc;
 }
 
@@ -194,6 +217,8 @@ static void restore_limits(struct stream *s, int64_t now)
 {
     enum store_rc rc =
         s->config.allow_atomic || store_was_rebuilt(store_local(s->store)) ? recover_tail(s, now) : STORE_OK;
+    if (rc == STORE_OK && tail_work_at(s, stream_last(s)) == TAIL_ROLL_UP_BATCH)
+        rc = recover_rollups(s);  /* The evictions before a batch are recorded, so none comes back. */
     s->rewound |= rc != STORE_OK; /* stream_roll_back repeats the cut, and refuses writes until then. */
     enum store_rc limited = policy_configure(s, &s->config, SLICE_EMPTY, now);
     rc = rc != STORE_OK ? rc : limited;
@@ -204,19 +229,19 @@ static void restore_limits(struct stream *s, int64_t now)
                    (const char *)s->config.name.ptr, store_rc_text(rc));
 }
 
-static bool is_inside_batch(void *ctx, uint64_t last)
+/* After a failed write, stream_roll_back has yet to repeat the rollups of a complete batch. */
+static bool is_batch_unfinished(void *ctx, uint64_t last)
 {
     const struct stream *s = ctx;
-    const struct fact *f = facts_get_as_of(&s->facts, FACT_BATCH, SLICE_EMPTY, last);
-    return f != NULL && f->as_of > 0 && !is_replicated(s) && !s->config.has_mirror &&
-           last - f->as_of + 1 < fact_number(f);
+    enum tail_work work = tail_work_at(s, last);
+    return work == TAIL_CUT_BATCH || (work == TAIL_ROLL_UP_BATCH && s->rewound);
 }
 
 void stream_open(struct stream *s, struct store *store, int64_t now)
 {
     s->store = store;
     s->view.store = store;
-    store_watch_tail(store_local(store), is_inside_batch, s);
+    store_watch_tail(store_local(store), is_batch_unfinished, s);
     s->expire_at = s->config.max_age > 0 || s->config.allow_msg_ttl ? stream_wall(s, now) : STORE_TIME_NONE;
     restore_limits(s, now);
     stream_turn(s, now);

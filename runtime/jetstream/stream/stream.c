@@ -409,7 +409,8 @@ bool stream_roll_back(struct stream *s, int64_t now)
         registry_purged(s, &(struct stream_purged){.first = 1, .last = st.last, .some = true}, now);
     else
         registry_rewound(s, st.last, now);
-    return true;
+    store_finish_tail(store_local(s->store));
+    return !s->rewound;
 }
 
 uint64_t stream_losses(const struct stream *s)

@@ -261,6 +261,8 @@ enum store_rc fs_append(struct store *s, const struct store_append *a, int64_t n
     struct file_store *fs = fs_of(s);
     uint64_t size = record_size(a->subject.len, a->hdr.len, a->data.len);
     enum store_rc rc = check_append(fs, a, size);
+    if (rc == STORE_OK && a->more) /* After a crash, the owner repeats a batch's rollups before the limits. */
+        rc = fs_record_removals(fs);
     if (rc != STORE_OK)
         return rc;
     uint64_t seq = fs->last + 1;

@@ -27,6 +27,12 @@ void store_watch_tail(struct store *s, bool (*is_unfinished)(void *ctx, uint64_t
     fs_of(s)->unfinished_ctx = ctx;
 }
 
+void store_finish_tail(struct store *s)
+{
+    if (s->kind == STORE_FILE && fs_of(s)->over_limits)
+        (void)fs_enforce_all(fs_of(s));
+}
+
 enum store_rc store_load_now(struct store *s, uint64_t seq, struct store_msg *m)
 {
     return s->kind == STORE_FILE ? fs_load(s, seq, m) : store_load(s, seq, m);

@@ -6,8 +6,9 @@
  * Invariant: the blocks, read in order up to any record, with the limits enforced on the result, give a state
  * that the stream really had. Evictions by max_msgs and max_bytes can therefore stay unrecorded while only
  * appends follow them: recovery repeats them exactly, and a full stream writes nothing extra for each
- * message. Before anything else removes a message or changes the limits, fs_record_removals writes one floor
- * for all of them. Tombstones for a subject's limit wait in the same way while the disk is full.
+ * message. Before anything else removes a message or changes the limits, and before an atomic batch,
+ * fs_record_removals writes one floor for all of them. Tombstones for a subject's limit wait in the same way
+ * while the disk is full.
  *
  * A tombstone is needed as long as an older file holds the record that it removes. */
 #include "store/file/fs_private.h"
