@@ -85,6 +85,8 @@ static const struct exemption exemptions[] = {
     /* A message above max_bytes evicts all others, which a crash can prevent after it has used its sequence. */
     {"partly-done", ALLOWED, "^. state: /message", "'size'.*" CRASH ".*inconclusive.*removed a new.*subject has more",
      {"<S> .*'max_bytes':1500"}},
+    {"partly-done", ALLOWED, "^. state: /message", "'size'.*failing_disk.*<S> removed a new.*subject has more",
+     {"<S> .*'max_bytes':1500", "<S> .*midge.tier"}},
     {"partly-done", ALLOWED, "^. reply: /[0-9]+/(seq|duplicate)", "Msg-Id",
      {"^publish <S> pipelined .*Msg-Id.*inconclusive.*<S> removed a new message"}},
     /* As in the Go server, a copy that ends sends one request to delete its consumer, which can be lost. */
