@@ -593,7 +593,7 @@ void sourcing_run(struct sourcing *s, int64_t now)
         locate(s, now);
     if (s->handing_over)
         handovers_settle(s, false, now);
-    if (s->config != NULL && s->config->sealed) { /* for good: a stream cannot be unsealed */
+    if (s->config != NULL && s->config->sealed) {
         for (size_t i = 0; i < s->count; i++) {
             if (s->slots[i] != NULL)
                 seal(s->slots[i]);
@@ -604,6 +604,8 @@ void sourcing_run(struct sourcing *s, int64_t now)
         struct upstream *in = s->slots[i];
         if (in == NULL || !in->placed)
             continue;
+        if (in->state == UPSTREAM_SEALED) /* A rollback of the meta group has undone the seal. */
+            request_at(in, now);
         if (in->state != UPSTREAM_WAITING || (in->at > now && !in->unrecorded) || asks++ < REQUESTS_PER_TURN)
             look_after(in, now);
         if (next == STORE_TIME_NONE || in->at < next)
