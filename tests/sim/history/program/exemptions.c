@@ -95,6 +95,8 @@ static const struct exemption exemptions[] = {
     /* An interest origin drops the backlog of a deleted copy, which races with a new copy of that name. */
     {"new-copy-races-with-the-drop", ALLOWED, "^[SM] state: /message", "^event M recreate",
      {"^(stream|update) S .*'interest'", "^(stream|update) M .*'discard':'new'"}},
+    {"new-copy-races-with-the-drop", ALLOWED, "^S lost: ", "^event G recreate",
+     {"^(stream|update) S .*'interest'", "^(stream|update) G .*'discard_new_per_subject':true"}},
     /* Dead letters that are due together, or wait together for their stream, have no order. */
     {"order-of-dead-letters", ALLOWED, "^D state: /message/", "^(tick|stream D)|(during|^event).*\\[same last sequence]", {NULL}},
     /* As in the Go server, a replicated stream counts the writes in flight against its limits, but not their
@@ -161,6 +163,9 @@ static const struct exemption exemptions[] = {
      {"^stream M .*(filter_subject|transforms)"}},
     {"last-sequence-of-a-mirror", ALLOWED, "^M state: ", "\\[M stopped]",
      {"^stream M .*(filter_subject|transforms)", "S .*'first_seq':[1-9]", "^(event S recreate|delete S)"}},
+    /* Without a message, a mirror that has restarted has nothing to compare with a new origin. */
+    {"empty-mirror-stops", ALLOWED, "^M state: /message is null", "\\[M stopped]",
+     {"S .*'first_seq':[1-9]", "^event . (kill|power_cut|stop|lame_duck)(.|\n)*event S recreate"}},
     /* A stored delivery time has only seconds, so a last ack wait may end before or after a schedule's rollup. */
     {"timeout-races-with-a-schedule", ALLOWED, "^..C. state: /ack_floor", "^tick",
      {"<C> .*max_deliver", "Schedule-Rollup", EVENT}},
