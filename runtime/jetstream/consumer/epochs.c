@@ -33,6 +33,12 @@ uint64_t epochs_trusted_through(const struct stream_epochs *all, const struct co
     return start > next->last ? start - 1 : next->last;
 }
 
+bool epochs_date_initial_state(const struct stream_epochs *all, struct consumer_state *s)
+{
+    const struct remark first_term = {REMARK_EPOCH, REMARK_ONLY, .a = 1, .b = all->group | EPOCH_UNCONFIRMED};
+    return all->group == 0 || term_of(all, s) > 0 || remarks_set(&s->remarks, &first_term) == STORE_OK;
+}
+
 /* A reset is the only entry that lowers a position on every kind of server. It forgets the acks above the
  * floor. */
 static bool move_back(struct consumer *c, uint64_t trusted, int64_t now)

@@ -13,6 +13,7 @@
 #ifndef JETSTREAM_CONSUMER_EPOCHS_H
 #define JETSTREAM_CONSUMER_EPOCHS_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct consumer_config;
@@ -38,5 +39,8 @@ const struct stream_epoch *epochs_after(const struct stream_epochs *, uint64_t t
 /* Returns the last sequence about which the consumer's state is known to be right, or UINT64_MAX for all. */
 uint64_t epochs_trusted_through(const struct stream_epochs *, const struct consumer_config *,
                                 const struct consumer_state *);
+/* Marks a state from a backup or an adoption as older than every epoch. The meta group can keep such a state
+ * through a rollback in which the stream loses its messages. Returns false on allocation failure. */
+bool epochs_date_initial_state(const struct stream_epochs *, struct consumer_state *);
 
 #endif

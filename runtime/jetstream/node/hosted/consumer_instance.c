@@ -1,6 +1,7 @@
 #include "jetstream/group_log/consumer_state_json.h"
 #include "jetstream/directory/stored.h"
 #include "jetstream/node/backup/backup.h"
+#include "jetstream/stream/epoch_facts.h"
 #include "jetstream/stream/policy.h"
 #include "store/consumer/state_log.h"
 
@@ -105,7 +106,9 @@ bool consumer_instance_set_initial_state(struct consumer_instance *c, const stru
     int64_t until = consumer_state_json_until(state);
     if (until != 0 && !c->logged) /* A replica's log has the result. */
         (void)consumer_state_reconcile(&s, store_age_bound(store_local(stream_store(h->engine)), until) - 1);
-    enum store_rc rc = consumer_store_update(c->state, &s, true, js_shard_wall(h->shard), reason);
+    enum store_rc rc = epochs_date_initial_state(stream_epochs(h->engine), &s)
+                           ? consumer_store_update(c->state, &s, true, js_shard_wall(h->shard), reason)
+                           : STORE_NO_MEMORY;
     consumer_state_free(&s);
     return rc == STORE_OK || js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s",
                                           reason[0] != '\0' ? reason : store_rc_text(rc));
