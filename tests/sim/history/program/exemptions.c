@@ -96,7 +96,7 @@ static const struct exemption exemptions[] = {
     {"new-copy-races-with-the-drop", ALLOWED, "^[SM] state: /message", "^event M recreate",
      {"^(stream|update) S .*'interest'", "^(stream|update) M .*'discard':'new'"}},
     {"new-copy-races-with-the-drop", ALLOWED, "^S lost: ", "^event G recreate",
-     {"^(stream|update) S .*'interest'", "^(stream|update) G .*'discard_new_per_subject':true"}},
+     {"^(stream|update) S .*'interest'", "^(stream|update) G .*'discard':'new'"}},
     /* Dead letters that are due together, or wait together for their stream, have no order. */
     {"order-of-dead-letters", ALLOWED, "^D state: /message/", "^(tick|stream D)|(during|^event).*\\[same last sequence]", {NULL}},
     /* As in the Go server, a replicated stream counts the writes in flight against its limits, but not their
