@@ -67,13 +67,14 @@ static bool continue_predecessors(struct upstream *in, struct consumer_config *c
 }
 
 /* Starts after the position, or else at the configured start. As in the Go server, a source that was added
- * to a stream in use may begin at the time of that stream's last message. */
+ * to a stream in use may begin after the time of that stream's last message. A copy can have the very
+ * timestamp of its original. */
 static void choose_start(struct upstream *in, struct consumer_config *c)
 {
     const struct stream_source *o = in->config;
     bool first = in->start == UINT64_MAX && !in->recreated;
     const struct baseline b = first ? in->baseline : (struct baseline){0};
-    struct js_time newest = js_time_at(b.newest);
+    struct js_time newest = js_time_at(b.newest < INT64_MAX ? b.newest + 1 : INT64_MAX);
     in->continues |= first && in->succeeds && in->seq > 0; /* An earlier filter has come back. */
     if (in->check.step == CHECK_PROBE)
         start_when(c, js_time_at(in->last.latest < INT64_MAX ? in->last.latest + 1 : INT64_MAX));

@@ -226,9 +226,6 @@ static const struct exemption exemptions[] = {
     /* A restored source gets a consumer that starts at its last copy, and new filters go back only that far. */
     {"new-filter-after-a-restore", DEFECT, "^S state: /message", "^update G .*'sources'.*\\[subject has more]",
      {"S .*'workqueue'", "^(stream|update) G .*(filter_subject|transforms)(.|\n)*event G restore"}},
-    /* A new source starts at the time of the last copy. Without an fsync, that can be the time of its original. */
-    {"new-source-starts-by-time", ALLOWED, "^G state: /message", "^update G .*'sources'",
-     {"^servers.*sync_interval|S .*'(memory|async)'", "^stream G .*'consumer':", "G .*'max_(msgs|bytes)':[1-9]"}},
     /* A wider filter gets what an interest stream has kept for others only if its consumer has not passed that. */
     {"wider-filter-meets-kept-messages", ALLOWED, "^[SGH] state: /(message|state)", "^update G .*'sources'",
      {"S .*'interest'", "^(stream|update) G .*(filter_subject|transforms)", EVENT, "^consumer S|Schedule|^stream M"}},
