@@ -210,6 +210,7 @@ enum store_rc recover_lost_sequences(struct stream *s, int64_t now)
 /* Cuts off a partial batch and then gives the store its limits. Neither step may wait for a job. A store
  * without its limits can hold evicted messages, and does not record the evictions that only index.db knows.
  * Any removal or update in that state would leave room for those messages, and so bring them back.
+ * Only the rollups of a complete batch may come first, because the store records its evictions before one.
  *
  * A stream that allows no atomic batches can end in one only if it was updated while its server was down
  * after a crash. Other such streams save the read of their last block. */
