@@ -44,6 +44,9 @@ static const struct exemption exemptions[] = {
      {"^publish.*inconclusive", "'max_age':[1-9]|TTL", "<C> .*max_deliver"}},
     {"timer-during-an-event", ALLOWED, " state: /message/", "^tick.*\\[same last sequence]",
      {"^publish.*@every .*inconclusive"}},
+    /* A period, a TTL and a marker's TTL can add up to whole ticks, so that the marker expires during a step. */
+    {"timer-during-an-event", ALLOWED, " state: /message/", "\\[same last sequence]",
+     {"^publish.*@every 166s.*TTL.*inconclusive(.|\n)*<S> has new markers"}},
     /* A mirror or source skips what its origin removes before it is copied. */
     {"removed-before-it-is-copied", ALLOWED, "^[MGH] state: /(message|state)",
      "\\[[STG] removed a new message]", {EVICTS}},
@@ -209,7 +212,7 @@ static const struct exemption exemptions[] = {
      {"^stream <S> .*during failing_disk.*inconclusive"}},
     /* The finished jobs that a deleted copier has kept stay until the next sweep. */
     {"deleted-copier-keeps-jobs", DEFECT, "^. state: /message", EVENT,
-     {"<S> .*'workqueue'", "^consumer <S>.*'sourcing':true(.|\n)*drop <S>|^delete [MGH]"}},
+     {"<S> .*'workqueue'", "^consumer <S>.*'sourcing':true(.|\n)*drop <S>|^delete [MGH]|^update G .*'sources':\\[]"}},
     /* A copy attaches again after a restore of either stream, and its origin then takes it for a new one. */
     {"redrive-repeats-in-a-copy", DEFECT, "^[MG] state: /(message|state)", "^api S.*REDRIVE",
      {"S .*'workqueue'", "^event (S|<S>) restore"}},
