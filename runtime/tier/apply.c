@@ -86,52 +86,10 @@ void tier_shed(struct tier *t)
     tier_turn_in(t, TIER_MS);
 }
 
-/* A disk without replicas may lack messages that the bucket has: after damage, after a power cut with
- * sync_interval, or when a crash has interrupted a removal. The bucket then serves those segments.
- *
- * Looks at the segments up to t->uncompared, and leaves that at the newest stale one, whose count tells
- * nothing yet. */
-static enum store_rc evict_incomplete(struct tier *t)
-{
-    const struct manifest *m = &t->manifest;
-    uint64_t through = t->uncompared;
-    t->uncompared = 0;
-    for (size_t i = m->count; i-- > 0 && m->segments[i]->last > m->evicted;) {
-        const struct tier_segment *s = m->segments[i];
-        if (s->first > through)
-            continue;
-        if (s->stale)
-            t->uncompared = max_u64(t->uncompared, s->last);
-        bool lacks = s->last > local_state(t).last ||
-                     (s->last <= m->confirmed && !s->stale &&
-                      tier_local_gaps(t, (struct store_range){s->first, s->last}, NULL, NULL) < s->msgs);
-        if (!lacks)
-            continue;
-        struct byte_buf record = tier_record_begin(m, TIER_EVICT);
-        buf_uv(&record, s->last);
-        enum store_rc rc = record.failed ? STORE_NO_MEMORY : tier_apply(t, buf_view(&record));
-        buf_free(&record);
-        t->uncompared = rc == STORE_OK ? t->uncompared : through;
-        return rc;
-    }
-    return STORE_OK;
-}
-
-void tier_compare_refreshed(struct tier *t)
-{
-    if (t->uncompared <= t->manifest.evicted || t->view.replicated)
-        return;
-    const struct tier_segment *s = manifest_find(&t->manifest, t->uncompared);
-    enum store_rc rc = s != NULL && s->stale ? STORE_OK : evict_incomplete(t);
-    if (rc != STORE_OK)
-        tier_note(t, TIER_SAVING, store_rc_text(rc));
-}
-
 enum store_rc tier_align(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
-    t->uncompared = t->view.replicated ? 0 : UINT64_MAX;
-    enum store_rc rc = evict_incomplete(t);
+    enum store_rc rc = tier_compare_disk(t);
     if (rc == STORE_OK && t->saving.saved_evicted < m->evicted)
         rc = tier_save_now(t);
     if (rc == STORE_OK && tier_is_recovering(t) && local_state(t).msgs == 0)
@@ -327,7 +285,7 @@ static enum store_rc apply_numbered(struct tier *t, struct tier_record record, s
         rc = STORE_NO_MEMORY;
     if (rc == STORE_OK)
         rc = kind == TIER_RECALL ? apply_recall(t, record) : apply_to_manifest(t, record, bytes, SAVE_SOON);
-    if (rc == STORE_OK && kind == TIER_ADOPT)
+    if (rc == STORE_OK && (kind == TIER_ADOPT || (kind == TIER_EVICT && t->incomplete > 0)))
         rc = finish_evictions(t);
     if (t->manifest.version == before) /* Otherwise the record counts, even if it could not be saved yet. */
         return rc;

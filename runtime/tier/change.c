@@ -183,7 +183,7 @@ static enum store_rc op_truncate(struct store *s, uint64_t last, int64_t now, si
 enum store_rc tier_prepare_remove(struct tier *t, uint64_t seq)
 {
     slice subject;
-    bool may_be_remote = seq <= t->manifest.evicted || tier_is_recovering(t);
+    bool may_be_remote = seq <= max_u64(t->manifest.evicted, t->incomplete) || tier_is_recovering(t);
     enum store_rc rc = may_be_remote ? tier_subject_at(&t->wrapper.store, seq, &subject) : STORE_OK;
     return rc == STORE_NOT_FOUND || rc == STORE_EOF ? STORE_OK : rc;
 }
@@ -267,9 +267,9 @@ enum store_rc tier_prepare_purge(struct tier *t, slice filter, uint64_t *below, 
 {
     const struct store_filter f = tier_plain_filter((struct store_filter){.subjects = &filter, .count = 1});
     uint64_t bound = *below;
-    enum store_rc rc = !tier_may_read(t) ? STORE_AGAIN
-                       : *keep > 0       ? find_kept(t, f, *keep, &bound)
-                                         : STORE_OK;
+    enum store_rc rc = !tier_may_read(t, 0) ? STORE_AGAIN
+                       : *keep > 0          ? find_kept(t, f, *keep, &bound)
+                                            : STORE_OK;
     if (rc == STORE_OK && t->manifest.folding.segments > 0)
         rc = prepare_folded(t, f, bound == 0 ? UINT64_MAX : bound);
     if (rc != STORE_OK)
@@ -320,7 +320,7 @@ static uint64_t op_trusted_first(struct store *s)
     struct tier *t = tier_of(s);
     struct store_state st;
     tier_state(s, &st);
-    return !tier_may_read(t) ? 1 : t->manifest.remote_msgs > 0 ? st.first : store_trusted_first(t->local);
+    return !tier_may_read(t, 0) ? 1 : t->manifest.remote_msgs > 0 ? st.first : store_trusted_first(t->local);
 }
 
 /* ---- what only concerns the local store ---- */

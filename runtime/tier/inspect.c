@@ -51,6 +51,8 @@ static void inspection_done(struct tier_job *job)
     }
     if (t->view.leads)
         tier_note(t, TIER_INSPECTING, job->ok ? NULL : job->error.text);
+    if (t->view.leads && t->incomplete > 0)
+        t->options.hooks.ready(t->options.hooks.ctx);
     free(x);
 }
 

@@ -71,7 +71,8 @@ static void confirm(struct tier *t)
 /* Without its object, a stale segment would never learn that removals have taken all its messages. */
 static bool is_empty(struct tier *t, const struct tier_segment *s)
 {
-    return s->msgs == 0 || (s->lost && s->first > t->manifest.evicted && !tier_can_repair(t, s));
+    return s->msgs == 0 ||
+           (s->lost && s->first > max_u64(t->manifest.evicted, t->incomplete) && !tier_can_repair(t, s));
 }
 
 /* Drops the empty segments from a position on. */
@@ -130,14 +131,19 @@ static size_t end_of_excess(struct tier *t)
     return i;
 }
 
-static void evict(struct tier *t)
+/* Evicts the segments before a position, as far as their objects exist. */
+static void evict(struct tier *t, size_t end)
 {
     const struct manifest *m = &t->manifest;
     size_t i = manifest_position(m, m->evicted + 1);
-    size_t end = tier_inspect(t, i, (size_t)max_u64(i, end_of_excess(t)), t->view.now - INSPECTION_VALID);
+    end = tier_inspect(t, i, (size_t)max_u64(i, end), t->view.now - INSPECTION_VALID);
     uint64_t through = 0;
-    for (; i < end && !m->segments[i]->stale && !tier_can_repair(t, m->segments[i]); i++)
-        through = m->segments[i]->last;
+    for (; i < end; i++) {
+        const struct tier_segment *s = m->segments[i];
+        if ((s->stale && s->first > t->incomplete) || tier_can_repair(t, s))
+            break;
+        through = s->last;
+    }
     if (through <= m->evicted || !tier_may_propose(t))
         return;
     struct byte_buf record = tier_record_begin(m, TIER_EVICT);
@@ -437,16 +443,19 @@ void tier_lead(struct tier *t)
     confirm(t);
     tier_trim(t);
     drop_from(t, 0);
+    bool may_evict = !t->view.replicated || t->members.share_bucket, is_awaited = tier_awaits_eviction(t, 0);
+    if (may_evict && t->incomplete > 0)
+        evict(t, tier_end_of_incomplete(t));
     /* The stream stays recoverable until a recall ends. */
-    if (!t->settings.on && (!is_understood || !tier_recall_step(t)))
+    if (!t->settings.on && (!is_understood || is_awaited || !tier_recall_step(t)))
         return;
     if (t->settings.on)
         find_waiting(t);
     if (!writes)
         return;
     tier_collect_garbage(t);
-    if (t->settings.on && (!t->view.replicated || t->members.share_bucket))
-        evict(t);
+    if (t->settings.on && may_evict && t->incomplete == 0)
+        evict(t, end_of_excess(t));
     if (t->leading.upload == NULL)
         choose_upload(t);
 }

@@ -37,7 +37,8 @@ void tier_state(struct store *s, struct store_state *st)
     store_state(t->local, st);
     if (m->uploaded > 0 && st->last == m->uploaded)
         st->last_ts = m->uploaded_ts; /* This disk may never have had the message. */
-    if (m->remote_msgs == 0)
+    uint64_t at_least = tier_awaits_eviction(t, 0) ? m->msgs : 0;
+    if (m->remote_msgs == 0 && at_least == 0)
         return;
     if (!t->shared_known && local_index(t) != NULL) {
         t->shared_known = true;
@@ -50,7 +51,8 @@ void tier_state(struct store *s, struct store_state *st)
         oldest++;
     st->first = (*oldest)->oldest;
     st->first_ts = (*oldest)->oldest_ts;
-    st->msgs = min_u64(st->msgs + m->remote_msgs, st->last - st->first + 1); /* A stale count is too high. */
+    st->msgs = max_u64(st->msgs + m->remote_msgs, at_least);
+    st->msgs = min_u64(st->msgs, st->last - st->first + 1); /* A stale count is too high. */
     st->bytes += m->remote_bytes;
     st->num_subjects += m->remote_subjects - t->shared_subjects;
     st->num_deleted = st->last - st->first + 1 - st->msgs;
@@ -194,6 +196,20 @@ static bool add_ends(const struct manifest *m, slice subject, struct store_subje
     return e->last >= st->last && (e->unsure || e->last > m->split);
 }
 
+/* The rows know the messages that the disk lacks, so a publish need not wait for their eviction. */
+static enum store_rc raise_by_incomplete(const struct tier *t, slice filter, uint64_t *last)
+{
+    const struct manifest *m = &t->manifest;
+    const struct store_filter f = {.subjects = &filter, .count = 1};
+    for (size_t i = tier_end_of_incomplete(t); i-- > 0 && m->segments[i]->last > max_u64(m->split, *last);) {
+        if (m->segments[i]->folded)
+            return STORE_UNAVAILABLE;
+        for (const struct tier_row *row = NULL; (row = segment_next_match(m->segments[i], f, row)) != NULL;)
+            *last = max_u64(*last, row->last);
+    }
+    return STORE_OK;
+}
+
 enum store_rc tier_last_of(struct tier *t, slice filter, bool may_wait, uint64_t *last)
 {
     const struct manifest *m = &t->manifest;
@@ -202,6 +218,8 @@ enum store_rc tier_last_of(struct tier *t, slice filter, bool may_wait, uint64_t
     enum store_rc rc = is_literal ? store_subject_state(t->local, filter, &st)
                                   : store_match_ends(t->local, filter, NULL, &st.last);
     *last = rc == STORE_OK && (!is_literal || st.msgs > 0) ? st.last : 0;
+    if ((rc == STORE_OK || rc == STORE_NOT_FOUND) && tier_awaits_eviction(t, *last))
+        rc = raise_by_incomplete(t, filter, last);
     if (*last > 0 || (rc != STORE_OK && rc != STORE_NOT_FOUND))
         return rc;
     st = remote_state(m, is_literal ? table_get(&m->subjects, filter) : NULL);
@@ -392,8 +410,9 @@ static int ascending(const void *a, const void *b)
 /* The caller frees l->remote in any case. */
 static enum store_rc find_lasts(struct tier *t, struct store_filter f, struct lasts *l)
 {
-    enum store_rc rc =
-        tier_may_read(t) ? store_last_seqs(t->local, f, l->max_seq, l->allowed, count_local, l) : STORE_AGAIN;
+    enum store_rc rc = tier_may_read(t, 0)
+                           ? store_last_seqs(t->local, f, l->max_seq, l->allowed, count_local, l)
+                           : STORE_AGAIN;
     l->max_seq = l->max_seq == 0 ? STORE_SEQUENCE_MAX : l->max_seq;
     struct subject_list list = {.tier = t};
     if (rc == STORE_OK && t->manifest.remote_msgs > 0)
@@ -475,7 +494,7 @@ enum store_rc tier_pending(struct store *s, struct store_filter f, uint64_t from
         return rc;
     }
     enum store_rc rc =
-        tier_may_read(t) ? store_pending_piece(t->local, f, from, false, budget, c) : STORE_AGAIN;
+        tier_may_read(t, from) ? store_pending_piece(t->local, f, from, false, budget, c) : STORE_AGAIN;
     if (rc != STORE_OK)
         return rc;
     rc = tally_remote(t, f, from, true, &remote);

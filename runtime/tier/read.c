@@ -1,10 +1,13 @@
 /* Reads messages: up to the split from the segments, and after it from the local store. */
 #include "tier/tier_private.h"
 
-bool tier_may_read(struct tier *t)
+bool tier_may_read(struct tier *t, uint64_t from)
 {
-    t->stalled = tier_is_recovering(t) && t->troubles[TIER_READING].backoff.failures > 0;
-    return !t->held && !tier_is_recovering(t);
+    bool awaits = tier_awaits_eviction(t, from);
+    t->stalled = (tier_is_recovering(t) && t->troubles[TIER_READING].backoff.failures > 0) ||
+                 (awaits && (t->troubles[TIER_INSPECTING].backoff.failures > 1 ||
+                             t->troubles[TIER_SAVING].backoff.failures > 1));
+    return !t->held && !tier_is_recovering(t) && !awaits;
 }
 
 /* ---- searching the segments ---- */
@@ -156,7 +159,7 @@ enum store_rc tier_find_last(struct tier *t, struct store_filter f, struct store
 static enum store_rc next_remote(struct tier *t, struct store_filter f, uint64_t from, struct tier_hit *hit,
                                  struct store_msg *m)
 {
-    if (!tier_may_read(t))
+    if (!tier_may_read(t, from))
         return STORE_AGAIN;
     if (from > t->manifest.split)
         return STORE_EOF;
@@ -188,7 +191,7 @@ enum store_rc tier_load_msg(struct store *s, uint64_t seq, struct store_msg *m)
 {
     struct tier *t = tier_of(s);
     struct tier_hit hit;
-    if (!tier_may_read(t))
+    if (!tier_may_read(t, seq))
         return STORE_AGAIN;
     if (seq == 0 && t->manifest.remote_msgs > 0)
         return tier_next(s, STORE_ALL, 1, m, NULL);
@@ -202,7 +205,7 @@ enum store_rc tier_subject_at(struct store *s, uint64_t seq, slice *subject)
 {
     struct tier *t = tier_of(s);
     struct tier_hit hit;
-    if (!tier_may_read(t))
+    if (!tier_may_read(t, seq))
         return STORE_AGAIN;
     if (seq == 0 || seq > t->manifest.split)
         return store_subject_at(t->local, seq, subject);
@@ -216,7 +219,9 @@ enum store_rc tier_load_last(struct store *s, slice filter, struct store_msg *m)
 {
     struct tier *t = tier_of(s);
     const struct store_filter f = {.subjects = &filter, .count = 1};
-    enum store_rc rc = tier_may_read(t) ? store_load_last(t->local, filter, m) : STORE_AGAIN;
+    enum store_rc rc = tier_may_read(t, UINT64_MAX) ? store_load_last(t->local, filter, m) : STORE_AGAIN;
+    if (rc != STORE_AGAIN && !tier_may_read(t, rc == STORE_OK ? m->seq : 0))
+        return STORE_AGAIN;
     if ((rc != STORE_NOT_FOUND && rc != STORE_EOF) || t->manifest.remote_msgs == 0)
         return rc;
     if (tier_plain_filter(f).count == 0)
@@ -239,7 +244,9 @@ enum store_rc tier_prev(struct store *s, struct store_filter f, uint64_t from, s
 {
     struct tier *t = tier_of(s);
     struct store_state st;
-    enum store_rc rc = tier_may_read(t) ? store_prev(t->local, f, from, m, skip) : STORE_AGAIN;
+    enum store_rc rc = tier_may_read(t, UINT64_MAX) ? store_prev(t->local, f, from, m, skip) : STORE_AGAIN;
+    if (rc != STORE_AGAIN && !tier_may_read(t, rc == STORE_OK ? m->seq : 0))
+        return STORE_AGAIN;
     if (rc != STORE_EOF)
         return rc;
     tier_state(s, &st);
@@ -279,7 +286,7 @@ enum store_rc tier_seq_from_time(struct store *store, int64_t ts, uint64_t *seq)
     struct tier *t = tier_of(store);
     struct tier_segment *s;
     *seq = 1;
-    if (!tier_may_read(t))
+    if (!tier_may_read(t, 0))
         return STORE_AGAIN;
     for (size_t i = 0; (s = remote_at(t, i)) != NULL; i++) {
         if (s->msgs == 0 || s->newest_ts < ts)
@@ -339,7 +346,7 @@ enum store_rc tier_deleted(struct store *store, uint64_t from, store_range_fn fn
     struct store_state st;
     tier_state(store, &st);
     struct gap_walk w = {max_u64(from, st.first), fn, ctx};
-    enum store_rc rc = tier_may_read(t) ? STORE_OK : STORE_AGAIN;
+    enum store_rc rc = tier_may_read(t, from) ? STORE_OK : STORE_AGAIN;
     for (size_t i = manifest_position(&t->manifest, w.next); rc == STORE_OK && (s = remote_at(t, i)) != NULL;
          i++)
         rc = s->msgs > 0 ? pass_segment(t, s, &w) : STORE_OK;

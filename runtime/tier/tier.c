@@ -454,8 +454,8 @@ int64_t tier_turn(struct tier *t, const struct tier_view *view)
     if (t->saving.rolled_back)
         return view->now + TIER_SECOND;
     if (!view->busy) {
-        tier_compare_refreshed(t);
         tier_shed(t);
+        tier_compare_turn(t);
     }
     probe_turn(t);
     if (t->flushes)

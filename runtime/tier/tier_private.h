@@ -8,7 +8,8 @@
  *     garbage.c   deleting objects                      recall.c   recovery, and turning the tier off
  *     members.c   whether the replicas share the bucket
  *     standing.c  whether the leader may write          probe.c    matches in folded segments
- *     census.c    lists of their subjects               inspect.c  whether objects still exist */
+ *     census.c    lists of their subjects               inspect.c  whether objects still exist
+ *     incomplete.c  uploaded messages that the disk lacks */
 #ifndef TIER_TIER_PRIVATE_H
 #define TIER_TIER_PRIVATE_H
 
@@ -146,6 +147,7 @@ struct tier {
     enum place_finding place;
     uint64_t loaded_version; /* of the manifest in tier.db at the start */
     uint64_t uncompared;     /* the disk may lack messages of the segments up to this sequence */
+    uint64_t incomplete;     /* the end of the newest segment of which it does lack some, or 0 */
     bool flushes;
     uint64_t flush_through;
 
@@ -227,8 +229,6 @@ void tier_report(struct tier *);
 enum store_rc tier_load(struct tier *);
 /* Brings the local store in line with a manifest that was just read or installed. */
 enum store_rc tier_align(struct tier *);
-/* Completes tier_align for the segments that were stale then, once their counts are exact. */
-void tier_compare_refreshed(struct tier *);
 /* Drops the local copy of the next evicted segment, once its record is durable. */
 void tier_shed(struct tier *);
 /* Calls `fn` for each part of the range in which the local store has no message. Returns the number of
@@ -347,14 +347,27 @@ size_t tier_inspect(struct tier *, size_t from, size_t to, int64_t since);
 /* Returns whether the segment's object is lost, and the disk has its messages. */
 bool tier_can_repair(struct tier *, const struct tier_segment *);
 
+/* ---- incomplete.c ---- */
+
+/* Looks for messages that the disk lacks, in a manifest that was just read or installed. */
+enum store_rc tier_compare_disk(struct tier *);
+/* Completes that for the segments that were stale then, once their counts are exact. */
+void tier_compare_turn(struct tier *);
+/* Returns the position after the newest incomplete segment. */
+size_t tier_end_of_incomplete(const struct tier *);
+/* Returns whether a read from this sequence on has to wait for an eviction. It does not while a lost object
+ * blocks that eviction, because the disk then has the only copy of some messages. */
+bool tier_awaits_eviction(struct tier *, uint64_t from);
+
 /* ---- members.c ---- */
 
 void tier_members_turn(struct tier *);
 
 /* ---- read.c ---- */
 
-/* Every read starts with this call, and returns STORE_AGAIN if it returns false. */
-bool tier_may_read(struct tier *);
+/* Every read starts with this call, and returns STORE_AGAIN if it returns false. `from` is the lowest
+ * sequence on which its result depends. */
+bool tier_may_read(struct tier *, uint64_t from);
 /* Returns STORE_ALL for any filter that matches everything. */
 struct store_filter tier_plain_filter(struct store_filter);
 /* Returns the first row after `after`, which may be NULL, that has messages and matches. NULL: there is none.

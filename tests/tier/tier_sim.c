@@ -301,6 +301,22 @@ static void end_with_recovery(struct tier_run *r)
         take_step(r);
 }
 
+/* Kills the one server when only its file store has deleted the last message, and repeats that delete. */
+static void interrupt_a_delete(struct tier_run *r)
+{
+    char body[64];
+    snprintf(body, sizeof body, "{\"seq\":%u,\"no_erase\":true}", r->last);
+    struct sim_disk *disk = sim_server_disk(r->rig.servers[0]);
+    sim_disk_fail(disk,
+                  (struct sim_disk_rule){.ops = SIM_OP(SIM_WRITE), .path = "*/tier.db*", .error = -EIO});
+    (void)send_once(r, API "STREAM.MSG.DELETE.S", "", body);
+    end_all(r, EVENT_KILL);
+    sim_disk_heal(disk);
+    heal_servers(r);
+    (void)model_remove(r, ">", r->last, r->last + 1);
+    (void)ask(r, API "STREAM.MSG.DELETE.S", "", body, "\"success\":true|\"err_code\":10043|no message found");
+}
+
 /* The disks still have the messages of the lost object, and are then asked to drop them. */
 static void end_with_lost_object(struct tier_run *r)
 {
@@ -311,6 +327,10 @@ static void end_with_lost_object(struct tier_run *r)
     settle_limits(r);
     pass_time(r, 45 * RIG_SECOND);
     lose_newest_segment(r);
+    if (r->rig.count == 1 && !has_limits(r) && draw(r, 2) == 0) {
+        advance_checkpoint(r);
+        interrupt_a_delete(r);
+    }
     (draw(r, 2) == 0 ? delete_one : purge)(r);
     r->local_bytes = 0;
     configure(r, "UPDATE", "");

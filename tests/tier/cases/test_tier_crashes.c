@@ -63,6 +63,25 @@ static void the_tier_serves_what_a_disk_has_lost(void)
     rig_close(r);
 }
 
+/* The object may come back, so only the operator gives its messages up. */
+static void messages_that_neither_disk_nor_bucket_has_stay_in_the_manifest(void)
+{
+    for (unsigned is_down = 0; is_down < 2; is_down++) {
+        open_with(1, TIER, "\"metadata\":{\"midge.tier.upload_interval\":\"200ms\"}");
+        NEED(rig_publish(r, 0, 1, 20, 2, 100) && rig_await(r, 0, INFO, "", "\"uploaded_seq\":20,"));
+        rig_stop(r, 0);
+        NEED(files_remove_tree(sim_disk_base(sim_server_disk(r->servers[0])), RIG_STREAM_DIR "/msgs") ==
+             STORE_OK);
+        sim_bucket_lose(bucket, ".seg");
+        bucket->faults.down = is_down;
+        rig_start(r, 0);
+        rig_run(r, 10 * RIG_SECOND);
+        CU_ASSERT_TRUE(rig_expect(r, 0, INFO, "", "\"messages\":20,"));
+        CU_ASSERT_TRUE(publish_with("Nats-Expected-Last-Subject-Sequence: 0", "wrong last sequence: 20"));
+        rig_close(r);
+    }
+}
+
 static void a_rollup_that_fails_removes_nothing(void)
 {
     open_with(1, TIER, TIERED ",\"allow_rollup_hdrs\":true");
@@ -150,6 +169,81 @@ static void a_repeated_delete_completes_one_that_a_crash_has_cut(void)
     rig_close(r);
 }
 
+/* Uploads two segments of `size` messages, and kills the server when only its disk has deleted the last but
+ * one. */
+static void interrupt_a_delete(unsigned size, char first_object[BUCKET_KEY_MAX])
+{
+    char text[64];
+    open_with(1, TIER, "\"metadata\":{\"midge.tier.upload_interval\":\"200ms\"}");
+    struct sim_disk *disk = sim_server_disk(r->servers[0]);
+    for (unsigned last = size; last <= 2 * size; last += size) {
+        snprintf(text, sizeof text, "\"uploaded_seq\":%u,", last);
+        NEED(rig_publish(r, 0, last - size + 1, last, 2, 100) && rig_await(r, 0, INFO, "", text));
+        rig_run(r, 3 * RIG_SECOND);
+        if (last == size)
+            memcpy(first_object, object_with(".seg")->key, BUCKET_KEY_MAX);
+    }
+    bucket->faults.down = true;
+    sim_disk_fail(disk,
+                  (struct sim_disk_rule){.ops = SIM_OP(SIM_WRITE), .path = "*/tier.db*", .error = -EIO});
+    snprintf(text, sizeof text, "{\"seq\":%u,\"no_erase\":true}", 2 * size - 1);
+    (void)rig_request(r, 0, false, "$JS.API.STREAM.MSG.DELETE.S", text, RIG_SECOND);
+    sim_server_end(r->servers[0], SIM_END_KILL);
+    sim_disk_heal(disk);
+    bucket->faults.down = false;
+}
+
+static bool has_message(unsigned seq)
+{
+    char body[32];
+    snprintf(body, sizeof body, "{\"seq\":%u}", seq);
+    return rig_expect(r, 0, GET, body, "\"data\":");
+}
+
+static void an_incomplete_disk_keeps_the_messages_of_lost_objects(void)
+{
+    enum { ONE, ALL_SEGMENTS, WHOLE_BUCKET, KINDS };
+    char first[BUCKET_KEY_MAX];
+    for (unsigned size = 20; size <= 2000; size *= 100) {
+        for (unsigned kind = ONE; kind < KINDS; kind++) {
+            interrupt_a_delete(size, first);
+            sim_bucket_lose(bucket, kind == ONE ? first : kind == ALL_SEGMENTS ? ".seg" : "A/");
+            rig_start(r, 0);
+            CU_ASSERT_TRUE(has_message(1));
+            rig_run(r, 30 * RIG_SECOND);
+            CU_ASSERT_TRUE(kind != ONE || has_message(2 * size - 1));
+            restart(0, SIM_END_POWER);
+            CU_ASSERT_TRUE(has_message(1) && has_message(size) && has_message(2 * size));
+            rig_close(r);
+        }
+    }
+}
+
+static void only_reads_of_an_incomplete_segment_wait_for_the_bucket(void)
+{
+    enum { RUNS_ON, RESTARTS, TURNS_OFF, KINDS };
+    char first[BUCKET_KEY_MAX];
+    for (unsigned kind = RUNS_ON; kind < KINDS; kind++) {
+        interrupt_a_delete(20, first);
+        bucket->faults.down = true;
+        rig_start(r, 0);
+        CU_ASSERT_TRUE(rig_expect(r, 0, INFO, "", "\"messages\":40,"));
+        CU_ASSERT_TRUE(rig_expect(r, 0, "s.new", "x", "\"seq\":41}") && has_message(41));
+        CU_ASSERT_TRUE(rig_expect(r, 0, GET, "{\"last_by_subj\":\"s.new\"}", "\"seq\":41,"));
+        rig_run(r, 5 * RIG_SECOND);
+        CU_ASSERT_TRUE(rig_expect(r, 0, GET, "{\"seq\":39}", store_rc_text(STORE_UNAVAILABLE)));
+        CU_ASSERT_TRUE(rig_expect(r, 0, GET, "{\"last_by_subj\":\"s.1\"}", store_rc_text(STORE_UNAVAILABLE)));
+        if (kind == RESTARTS)
+            restart(0, SIM_END_POWER);
+        NEED(kind != TURNS_OFF || rig_expect(r, 0, UPDATE, STREAM "\"metadata\":{}}", "\"config\""));
+        rig_run(r, 5 * RIG_SECOND);
+        bucket->faults.down = false;
+        wait_minutes(1);
+        CU_ASSERT_TRUE(has_message(39) && rig_expect(r, 0, INFO, "", "\"messages\":41,"));
+        rig_close(r);
+    }
+}
+
 static void a_replica_repeats_a_rollup_that_its_manifest_lacks(void)
 {
     open_with(3, TIER, TIERED ",\"num_replicas\":3,\"allow_rollup_hdrs\":true");
@@ -219,6 +313,9 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_deleted_manifest_is_replaced_or_named),
     UNIT_TEST(a_crash_in_the_first_save_is_no_loss_of_the_manifest),
     UNIT_TEST(the_tier_serves_what_a_disk_has_lost),
+    UNIT_TEST(an_incomplete_disk_keeps_the_messages_of_lost_objects),
+    UNIT_TEST(only_reads_of_an_incomplete_segment_wait_for_the_bucket),
+    UNIT_TEST(messages_that_neither_disk_nor_bucket_has_stay_in_the_manifest),
     UNIT_TEST(a_rollup_that_fails_removes_nothing),
     UNIT_TEST(limits_hold_after_a_recall_that_was_not_saved),
     UNIT_TEST(a_rollup_of_recalled_messages_waits_for_the_manifest),

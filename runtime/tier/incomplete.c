@@ -1,0 +1,75 @@
+/* A disk without replicas may lack messages that the bucket has: after damage, after a power cut with
+ * sync_interval, or when a crash has interrupted a removal. The stream then evicts up to the newest
+ * incomplete segment, so that the bucket serves them. Like any eviction, that first needs an inspection of
+ * the objects, and reads of those segments wait for it. */
+#include "tier/tier_private.h"
+
+/* Looks at the segments up to t->uncompared, and leaves that at the newest stale one, whose count tells
+ * nothing yet. */
+static void find_incomplete(struct tier *t)
+{
+    const struct manifest *m = &t->manifest;
+    uint64_t through = t->uncompared;
+    t->uncompared = 0;
+    for (size_t i = m->count; i-- > 0 && m->segments[i]->last > max_u64(m->evicted, t->incomplete);) {
+        const struct tier_segment *s = m->segments[i];
+        if (s->first > through)
+            continue;
+        if (s->last > local_state(t).last ||
+            (s->last <= m->confirmed && !s->stale &&
+             tier_local_gaps(t, (struct store_range){s->first, s->last}, NULL, NULL) < s->msgs))
+            t->incomplete = s->last;
+        else if (s->stale)
+            t->uncompared = max_u64(t->uncompared, s->last);
+    }
+}
+
+enum store_rc tier_compare_disk(struct tier *t)
+{
+    const struct manifest *m = &t->manifest;
+    t->uncompared = t->view.replicated ? 0 : UINT64_MAX;
+    t->incomplete = 0;
+    find_incomplete(t);
+    if (t->incomplete <= m->confirmed)
+        return STORE_OK;
+    /* The leader's confirmation would take the lost end of the disk for removals. */
+    struct byte_buf record = tier_record_begin(m, TIER_CONFIRM);
+    buf_u8(&record, false);
+    enum store_rc rc = record.failed ? STORE_NO_MEMORY : tier_apply(t, buf_view(&record));
+    buf_free(&record);
+    return rc == STORE_OK ? tier_save_now(t) : rc;
+}
+
+size_t tier_end_of_incomplete(const struct tier *t)
+{
+    const struct manifest *m = &t->manifest;
+    size_t i = manifest_position(m, t->incomplete);
+    return i + (i < m->count && m->segments[i]->first <= t->incomplete);
+}
+
+/* Returns the oldest segment that has yet to leave the disk because of an incomplete one, or NULL. */
+static const struct tier_segment *next_to_leave(const struct tier *t)
+{
+    const struct manifest *m = &t->manifest;
+    size_t i = t->incomplete == 0 ? m->count : manifest_position(m, m->split + 1);
+    return i < m->count && m->segments[i]->first <= t->incomplete ? m->segments[i] : NULL;
+}
+
+bool tier_awaits_eviction(struct tier *t, uint64_t from)
+{
+    const struct tier_segment *s = from <= t->incomplete ? next_to_leave(t) : NULL;
+    return s != NULL && (!t->view.replicated || t->view.leads) && !tier_can_repair(t, s);
+}
+
+void tier_compare_turn(struct tier *t)
+{
+    if (t->incomplete > 0 && next_to_leave(t) == NULL) {
+        t->incomplete = 0;
+        t->options.hooks.ready(t->options.hooks.ctx);
+    }
+    if (t->uncompared <= t->manifest.evicted || t->view.replicated)
+        return;
+    const struct tier_segment *s = manifest_find(&t->manifest, t->uncompared);
+    if (s == NULL || !s->stale)
+        find_incomplete(t);
+}
