@@ -626,6 +626,7 @@ static void look_at_damage(struct world *w, struct sim_node *n)
 static void look_at_membership(struct world *w, struct sim_node *leader, struct sim_node *n)
 {
     bool member = node_is_member(w, n);
+    n->removed &= !member; /* The leader of a booting group adds itself again, without a RAFT_ADD_PEER. */
     if (member && n->learner_start && leader->machine.index >= node_status(leader).commit) {
         n->learner_start = false;
         if (n->life == NODE_UP)
