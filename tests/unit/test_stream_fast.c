@@ -140,12 +140,40 @@ static void test_hidden(void)
     rig_stop(&r);
 }
 
+static void expect(struct stream_rig *r, struct step step)
+{
+    rig_check("batch", &step, 0, rig_ask(r, &step));
+}
+
+/* The disk works again when the batch goes on. Batch z was durable before the failure. */
+static void test_no_ack_covers_a_failed_write(void)
+{
+    static const char *const next[] = {"x.9.fail.3.1", "x.9.fail.3.2", "x.9.fail.3.3", "x.9.fail.2.4",
+                                       "x.9.ok.5.2"};
+    for (size_t i = 0; i < sizeof next / sizeof next[0]; i++) {
+        struct stream_rig r;
+        rig_start(&r, ANY, "file");
+        expect(&r, (struct step)FAST("x.9.fail.1.0", NULL, FLOW(0, 9)));
+        expect(&r, (struct step)FAST("z.9.fail.1.0", NULL, FLOW(0, 1) FLOW(1, 2)));
+        sim_disk_fail(r.disk, (struct sim_disk_rule){.ops = SIM_OP(SIM_SYNC), .times = 1, .error = -EIO});
+        expect(&r, (struct step)FAST("x.9.fail.2.1", NULL, ""));
+        rig_pass(&r, 2000000000);
+        expect(&r, (struct step)STATE("2 1 2"));
+        expect(&r, (struct step)FAST(next[i], NULL, ERROR(503, 10077, "input/output error")));
+        expect(&r, (struct step)FAST("x.9.fail.4.2", NULL, ERROR(400, 10208, "batch publish ID unknown")));
+        expect(&r, (struct step)FAST("z.9.fail.2.2", NULL, DONE(3, "z", 2)));
+        rig_stop(&r);
+    }
+}
+
 int main(int argc, char **argv)
 {
     static const struct unit_test tests[] = {
-        UNIT_TEST(test_flow),       UNIT_TEST(test_gaps),      UNIT_TEST(test_refused),
-        UNIT_TEST(test_patterns),   UNIT_TEST(test_hidden),    UNIT_TEST(test_flow_values),
-        UNIT_TEST(test_duplicates), UNIT_TEST(test_gap_modes), UNIT_TEST(test_refused_late),
+        UNIT_TEST(test_flow),         UNIT_TEST(test_gaps),
+        UNIT_TEST(test_refused),      UNIT_TEST(test_patterns),
+        UNIT_TEST(test_hidden),       UNIT_TEST(test_flow_values),
+        UNIT_TEST(test_duplicates),   UNIT_TEST(test_gap_modes),
+        UNIT_TEST(test_refused_late), UNIT_TEST(test_no_ack_covers_a_failed_write),
     };
     return unit_run("stream_fast", tests, sizeof(tests) / sizeof(tests[0]), argc, argv);
 }

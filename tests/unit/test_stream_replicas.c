@@ -353,8 +353,10 @@ static void test_fast_duplicates(void)
     fast(&g, "y.2.fail.1.2", "Nats-Msg-Id: j\n",
          "{\"error\":{\"code\":409,\"err_code\":10158,\"description\":\"duplicate message id is in "
          "process\"},\"stream\":\"S\",\"seq\":0}\n");
-    fast(&g, "y.2.ok.1.2", "Nats-Msg-Id: j\n", DONE(0, "y", 1));
+    fast(&g, "y.2.ok.1.2", "Nats-Msg-Id: j\n",
+         ""); /* The stream defers it until the original is committed. */
     land(&g, 1, "{\"stream\":\"S\",\"seq\":2}\n");
+    fast(&g, "y.2.ok.1.2", "Nats-Msg-Id: j\n", DONE(0, "y", 1));
     CU_ASSERT_EQUAL(g.proposed, g.applied);
     stop(&g);
 }

@@ -18,11 +18,13 @@
 
 struct fast_batch {
     struct fast_batch *next;
-    uint64_t last;   /* the highest batch sequence taken in */
-    uint64_t landed; /* up to here all is decided */
-    uint64_t acked;  /* what the last ack said */
-    uint64_t stored; /* stream sequence of its last message; 0: none */
-    uint64_t coming; /* messages that were proposed and are not applied yet */
+    uint64_t last;        /* the highest batch sequence taken in */
+    uint64_t landed;      /* up to here all is decided */
+    uint64_t acked;       /* what the last ack said */
+    uint64_t stored;      /* stream sequence of its last message; 0: none */
+    uint64_t coming;      /* messages that were proposed and are not applied yet */
+    uint64_t mark;        /* the reply_mark of its latest message */
+    enum store_rc failed; /* not STORE_OK: a failed write has taken some of its messages back */
     int64_t touched;
     bool gap_ok;
     bool ends;         /* when nothing is coming any more; until then it takes nothing in */
@@ -57,6 +59,14 @@ void fast_batches_drop(struct stream *s)
 {
     while (s->fast != NULL)
         drop(s, &s->fast);
+}
+
+void fast_batches_fail(struct stream *s, uint64_t durable, enum store_rc rc)
+{
+    for (struct fast_batch *b = s->fast; b != NULL; b = b->next) {
+        if (b->mark > durable)
+            b->failed = rc;
+    }
 }
 
 void fast_batches_expire(struct stream *s, int64_t now)
@@ -198,6 +208,22 @@ static bool finish(const struct incoming *d, struct fast_batch **at)
     return end_when_landed(d, at);
 }
 
+/* Ends a batch that has lost messages with an error, because any further ack would cover them. Returns
+ * whether it has. */
+static bool end_if_failed(struct incoming *d, struct fast_batch **at)
+{
+    if ((*at)->failed == STORE_OK)
+        return false;
+    struct codec_out *out = &d->s->ack;
+    (void)refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text((*at)->failed));
+    out->len = 0;
+    reply_write_failure(d->s->config.name, d->why, out);
+    if (codec_out_ok(out))
+        reply_despite_no_ack(d->s, d->entry->message.reply, codec_out_slice(out), 0);
+    drop(d->s, at);
+    return true;
+}
+
 /* ---- what became of a message ---- */
 
 static void stored(const struct incoming *d, const struct fast_position *p, struct fast_batch **at,
@@ -205,6 +231,7 @@ static void stored(const struct incoming *d, const struct fast_position *p, stru
 {
     struct fast_batch *b = *at;
     b->stored = seq;
+    b->mark = reply_mark(d->s);
     b->landed = p->seq;
     settle(b);
     (void)out_set(&b->reply, d->entry->message.reply); /* without memory it is only not told there */
@@ -234,6 +261,7 @@ static void repeated(const struct incoming *d, const struct fast_position *p, st
                      uint64_t of)
 {
     struct fast_batch *b = *at;
+    b->mark = reply_mark(d->s);
     settle(b);
     if (b->coming == 0)
         acknowledge(d, b);
@@ -326,6 +354,8 @@ void fast_batches_lead(struct stream *s, int64_t now)
 {
     fast_batches_expire(s, now);
     for (struct fast_batch *b = s->fast; b != NULL; b = b->next) {
+        if (b->failed != STORE_OK)
+            continue;
         b->coming = 0;
         b->ends = false;
         b->last = b->acked = b->landed;
@@ -372,6 +402,8 @@ static void store_one(struct incoming *d, const struct fast_position *p, struct 
 {
     uint64_t seq;
     enum verdict v = admit(d);
+    if (end_if_failed(d, at))
+        return;
     if (v == VERDICT_DUPLICATE) {
         repeated(d, p, at, d->duplicate_of);
         return;
@@ -398,7 +430,10 @@ static void store_one(struct incoming *d, const struct fast_position *p, struct 
                                    .message = {.subject = d->subject, .hdr = d->hdr, .data = d->data},
                                    .why = d->why};
     d->reveals_state = true;
-    if (stream_apply(d->s, &e, d->now, &seq) == STREAM_APPLIED)
+    enum stream_applied applied = stream_apply(d->s, &e, d->now, &seq);
+    if (end_if_failed(d, at))
+        return;
+    if (applied == STREAM_APPLIED)
         stored(d, p, at, seq);
     else
         refused(d, p, at);
@@ -457,12 +492,24 @@ static enum verdict find_or_open(struct incoming *d, const struct fast_position 
     return refuse(d, JS_ERR_REQUIRED_API_LEVEL);
 }
 
+/* A duplicate counts as stored, so it waits while the original may be another publisher's uncommitted
+ * proposal. A strict batch of one message gets error 10158 instead. */
+static bool awaits_original(const struct incoming *d, const struct fast_position *p)
+{
+    slice id = header_value(&d->headers, HEADER_MSG_ID);
+    if (!p->good || id.len == 0 || !inflight_has_id(&d->s->inflight, id))
+        return false;
+    const struct fast_batch *b = *find(d->s, p->id);
+    return b != NULL ? b->coming < d->s->inflight.msgs : p->gap_ok || p->op != FAST_COMMIT;
+}
+
 bool fast_publish(struct incoming *d, const struct fast_position *p)
 {
     struct fast_batch **at = NULL;
     if (!d->s->leads)
         return true;
-    if (counter_must_wait(d)) /* A message cannot be deferred after its batch has counted it. */
+    /* A message cannot be deferred after its batch has counted it. */
+    if (counter_must_wait(d) || awaits_original(d, p))
         return false;
     if (find_or_open(d, p, &at) != VERDICT_PASS) {
         reply_error(d->s, d->entry->message.reply, d->why, 0);
@@ -470,6 +517,8 @@ bool fast_publish(struct incoming *d, const struct fast_position *p)
     }
     /* find_or_open has found it: NOLINTNEXTLINE(clang-analyzer-core.NullDereference) */
     (*at)->touched = d->now;
+    if (end_if_failed(d, at))
+        return true;
     if (p->op == FAST_PING)
         ping(d, p, at);
     else

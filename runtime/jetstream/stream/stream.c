@@ -74,6 +74,7 @@ static void on_progress(void *ctx, struct store_progress p, enum store_rc rc)
         return;
     if (rc != STORE_OK) {
         reply_queue_fail(&s->waiting, p.durable, rc);
+        fast_batches_fail(s, p.durable, rc);
         s->rewound = s->schedules_void = s->consumer_registry.owes_sweep = true;
         registry_interrupted(&s->consumer_registry);
     }
@@ -327,8 +328,8 @@ int64_t stream_created(const struct stream *s)
     return s->options.created;
 }
 
-/* Forget the batches that are safe. */
-static void show_safe(struct stream *s)
+/* Stops hiding the batches that are durable, and those that a failed write has taken back. */
+static void review_hidden(struct stream *s)
 {
     struct byte_buf hidden = s->hidden;
     struct byte_reader r = byte_reader_of(buf_view(&hidden));
@@ -339,7 +340,7 @@ static void show_safe(struct stream *s)
     s->hidden = (struct byte_buf){0};
     while (reader_left(&r) > 0) {
         uint64_t first = take_u64(&r), last = take_u64(&r);
-        if (last > p.durable_seq) {
+        if (last > p.durable_seq && last <= stream_last(s)) {
             buf_u64(&s->hidden, first);
             buf_u64(&s->hidden, last);
         }
@@ -391,6 +392,7 @@ bool stream_roll_back(struct stream *s, int64_t now)
         return false;
     store_state(s->store, &st);
     history_undo(s, st.last);
+    review_hidden(s);
     if (!is_replicated(s) && (!history_log_after_failure(s) || recover_rollups(s) != STORE_OK))
         return false;
     recover_last_id(s, st.last);
@@ -598,7 +600,7 @@ void stream_turn(struct stream *s, int64_t now)
     reply_send_due(s);
     registry_notify(s, now);
     maintain(s, now);
-    show_safe(s);
+    review_hidden(s);
     s->in_turn = false;
     int64_t due = sooner(sooner(s->atomic_at, s->fast_at), sooner(s->maintain_at, next_by_wall_clock(s)));
     if (s->wake_requested != STREAM_NOW) /* Otherwise this turn has requested the next one. */

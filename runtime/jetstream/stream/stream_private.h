@@ -358,6 +358,8 @@ void fast_lost(const struct incoming *);
 void fast_batches_lead(struct stream *, int64_t now);
 void fast_batches_expire(struct stream *, int64_t now);
 void fast_batches_drop(struct stream *);
+/* Marks the batches that have messages above the durable watermark. Their next message ends them. */
+void fast_batches_fail(struct stream *, uint64_t durable, enum store_rc);
 
 /* ---- publish.c ---- */
 

@@ -229,6 +229,8 @@ static const struct exemption exemptions[] = {
     /* A restored source gets a consumer that starts at its last copy, and new filters go back only that far. */
     {"new-filter-after-a-restore", DEFECT, "^S state: /message", "^update G .*'sources'.*\\[subject has more]",
      {"S .*'workqueue'", "^(stream|update) G .*(filter_subject|transforms)(.|\n)*event G restore"}},
+    {"new-filter-after-a-restore", DEFECT, "^G state: /message is null", "^update G .*'sources'",
+     {"S .*'workqueue'", "^(stream|update) G .*(filter_subject|transforms)(.|\n)*event G restore", "^consumer S"}},
     /* A wider filter gets what an interest stream has kept for others only if its consumer has not passed that. */
     {"wider-filter-meets-kept-messages", ALLOWED, "^[SGH] state: /(message|state)", "^update G .*'sources'",
      {"S .*'interest'", "^(stream|update) G .*(filter_subject|transforms)", EVENT, "^consumer S|Schedule|^stream M"}},

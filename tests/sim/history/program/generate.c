@@ -149,9 +149,10 @@ static void expand(struct generator *g, slice text)
 
 char *program_generate(uint64_t seed, bool clustered)
 {
-    struct generator g = {.rng = rng_make(seed, GENERATOR_STREAM + clustered), .on = {clustered}};
+    struct generator g = {.rng = rng_make(seed, GENERATOR_STREAM + clustered),
+                          .on = {clustered, seed % 5 == 3}};
     text_append(&g.program, "# Features:");
-    for (size_t f = 1; program_features[f].name != NULL; f++) {
+    for (size_t f = 2; program_features[f].name != NULL; f++) {
         assert(f < FEATURES_MAX);
         bool *on = &g.on[feature_named(slice_str(program_features[f].name))];
         if (*on || rng_below(&g.rng, 100) >= program_features[f].percent ||

@@ -23,6 +23,7 @@
 /* clang-format off */
 const struct feature program_features[] = {
     {"cluster", 0, ""}, /* set by the caller */
+    {"gives_up", 0, ""}, /* set for every fifth seed */
     {"invalid", 30, ""},
     {"wide", 12, ""}, /* configurations with long lists */
 
@@ -119,6 +120,7 @@ const struct production program_grammar[] = {
     {"server", 100, "cluster !moves", "'count':3"},
     {"server", 100, "moves", "'count':4"},
     {"server", 100, "timers", "'timers':true"},
+    {"server", 100, "gives_up", "'gives_up':true"},
     {"server", 30, "", "'loops':2"},
     {"server", 80, "encryption", "'cipher':'(aes|chacha)'"},
     {"server", 15, "", "'sync_interval':'(2m|5s)'"},
@@ -149,6 +151,11 @@ const struct production program_grammar[] = {
     {"step", 6, "failing_disks", "event S failing_disk {~where};(~change|~change|publish ~inlet pipelined [~messages])"},
     {"step", 3, "ids !counter", "publish ~inlet (each|pipelined) [{'subject':'~subject','data':'r%','Nats-Msg-Id':'id%','times':2}]"},
     {"step", 8, "restores", "event (S|~stream) backup {};(~change|publish ~inlet pipelined [~messages])"},
+    {"step", 6, "gives_up", "event S (failing_disk|failing_disk|full_disk) {~where};~failing;publish S each [~message]"},
+    {"failing", 2, "", "publish S pipelined [~messages]"},
+    {"failing", 2, "atomic", "publish S atomic [~messages]"},
+    {"failing", 2, "fast", "publish S fast(|_strict)(||_eob) [~messages]"},
+    {"step", 4, "gives_up fast", "(~trouble|event S failed_allocation {~where});publish S fast(|_strict) [~messages]"},
     {"step", 6, "allocations", "event S failed_allocation {~where};(~change|~change|~query)"},
 
     /* A change is one request, which takes effect whole or not at all. */

@@ -118,7 +118,8 @@ static void publish_atomic(struct batch *b, struct json *replies)
     }
 }
 
-/* Only the final reply is kept, because the number of flow acks depends on timing. */
+/* Only the final reply and the refusals that blame the trouble are kept, because the number of flow acks
+ * depends on timing. */
 static void publish_fast(struct batch *b, struct json *replies)
 {
     enum { START, APPEND, COMMIT, COMMIT_EOB };
@@ -131,8 +132,14 @@ static void publish_fast(struct batch *b, struct json *replies)
                              batch_sequence(b, i), op));
     }
     struct json *ack;
-    while (json_get(ack = take_ack(b, inbox), "type") != NULL)
-        json_free(ack);
+    while (json_get(ack = take_ack(b, inbox), "type") != NULL) {
+        const char *why = json_text_at(ack, "error.description");
+        if (b->world->run->has_trouble && (strstr(why, "no space") != NULL || strstr(why, "memory") != NULL ||
+                                           strstr(why, "input/output") != NULL))
+            json_put(replies, NULL, ack);
+        else
+            json_free(ack);
+    }
     json_put(replies, NULL, ack);
     sim_conn_unsubscribe(world_conn(b->world), inbox);
 }

@@ -212,7 +212,8 @@ static void begin_attempt(struct run *run)
 }
 
 /* After an inconclusive reply, the subject must look as the reference does before the step or after it. In
- * the first case the client repeats the request. */
+ * the first case the client repeats the request. With the setting "gives_up" it repeats no publish, so that
+ * other messages take its sequences. */
 static void play_with_trouble(struct run *run)
 {
     struct finding f;
@@ -223,6 +224,8 @@ static void play_with_trouble(struct run *run)
         sim_alloc_print_failure();
     bool unconfirmed = strcmp(run->step.verb, "publish") == 0 &&
                        json_true_at(world_stream(&run->subject, run->step.target)->info, "config.no_ack");
+    /* The error that ends a fast batch says nothing about its earlier messages. */
+    unconfirmed |= strncmp(run->step.word, "fast", 4) == 0 && sim_error_of(found->first) != 0;
     if (!unconfirmed && !is_inconclusive(found)) {
         run->subject.site.fail_allocation(NULL, 0);
         check_replies(run, found);
@@ -238,6 +241,8 @@ static void play_with_trouble(struct run *run)
         if (run->log != NULL)
             fprintf(run->log, "            %s\n", f.details);
         json_free(perform(&run->reference));
+    } else if (json_true_at(run->subject.settings, "gives_up") && strcmp(run->step.verb, "publish") == 0) {
+        run_remark(run, "given up");
     } else if (run->comparing) {
         begin_attempt(run);
         check_replies(run, perform(&run->subject));
