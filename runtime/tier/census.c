@@ -185,6 +185,8 @@ enum store_rc tier_index_for(struct store *s, slice filter, bool counts, bool be
     struct tier *t = tier_of(s);
     const struct manifest *m = &t->manifest;
     t->stalled = false;
+    if (tier_awaits_eviction(t, 0) && !tier_may_read(t, 0))
+        return STORE_AGAIN;
     if (m->folding.segments == 0 || m->remote_msgs == 0 || (!counts && m->folding.shift == 0)) {
         *out = tier_index(s);
         return *out == NULL && m->remote_msgs > 0 ? STORE_NO_MEMORY : STORE_OK;

@@ -52,13 +52,14 @@ static enum store_rc op_update(struct store *s, const struct store_limits *all, 
 
 static enum store_rc op_append(struct store *s, const struct store_append *a, int64_t now, uint64_t *seq)
 {
-    const struct tier *t = tier_of(s);
+    struct tier *t = tier_of(s);
     const struct store_limits *l = &t->limits;
     if (l->discard == STORE_DISCARD_NEW && a->refuse_over_limit && !t->limits_are_local) {
         uint64_t size = tier_message_size(a->subject.len, a->hdr.len, a->data.len);
-        if (l->max_msgs > 0 && t->reported_msgs >= (uint64_t)l->max_msgs)
+        uint64_t lacking_bytes, lacking = tier_lacking(t, &lacking_bytes);
+        if (l->max_msgs > 0 && t->reported_msgs + lacking >= (uint64_t)l->max_msgs)
             return STORE_MAX_MSGS;
-        if (l->max_bytes > 0 && t->reported_bytes + size > (uint64_t)l->max_bytes)
+        if (l->max_bytes > 0 && t->reported_bytes + lacking_bytes + size > (uint64_t)l->max_bytes)
             return STORE_MAX_BYTES;
     }
     return store_append(t->local, a, now, seq);
@@ -267,9 +268,10 @@ enum store_rc tier_prepare_purge(struct tier *t, slice filter, uint64_t *below, 
 {
     const struct store_filter f = tier_plain_filter((struct store_filter){.subjects = &filter, .count = 1});
     uint64_t bound = *below;
-    enum store_rc rc = !tier_may_read(t, 0) ? STORE_AGAIN
-                       : *keep > 0          ? find_kept(t, f, *keep, &bound)
-                                            : STORE_OK;
+    uint64_t from = *keep == 0 && tier_eviction_fails(t) ? UINT64_MAX : 0; /* Then only the count is low. */
+    enum store_rc rc = !tier_may_read(t, from) ? STORE_AGAIN
+                       : *keep > 0             ? find_kept(t, f, *keep, &bound)
+                                               : STORE_OK;
     if (rc == STORE_OK && t->manifest.folding.segments > 0)
         rc = prepare_folded(t, f, bound == 0 ? UINT64_MAX : bound);
     if (rc != STORE_OK)

@@ -305,7 +305,7 @@ bool tier_store_is_away(struct store *s)
     int64_t now = l != NULL ? env_mono_ns(tier_of(s)->service->env) : 0;
     while (l != NULL && (l->backoff.since == 0 || now - l->backoff.since < TIER_STALL_NS / 2))
         l = l->next;
-    return l != NULL;
+    return l != NULL || (s->ops == &tier_store_ops && tier_eviction_fails(tier_of(s)));
 }
 
 static bool has_key(const struct load *l, const struct page_key *key)

@@ -61,6 +61,25 @@ bool tier_awaits_eviction(struct tier *t, uint64_t from)
     return s != NULL && (!t->view.replicated || t->view.leads) && !tier_can_repair(t, s);
 }
 
+bool tier_eviction_fails(struct tier *t)
+{
+    return tier_awaits_eviction(t, 0) && (t->troubles[TIER_INSPECTING].backoff.failures > 1 ||
+                                          t->troubles[TIER_SAVING].backoff.failures > 1);
+}
+
+uint64_t tier_lacking(struct tier *t, uint64_t *bytes)
+{
+    const struct manifest *m = &t->manifest;
+    uint64_t msgs = tier_awaits_eviction(t, 0) ? m->msgs - m->remote_msgs : 0;
+    *bytes = 0;
+    if (msgs == 0)
+        return 0;
+    uint64_t local = tier_local_gaps(t, (struct store_range){m->split + 1, m->uploaded}, NULL, NULL);
+    uint64_t lacking = msgs - min_u64(msgs, local);
+    *bytes = (m->bytes - m->remote_bytes) / msgs * lacking;
+    return lacking;
+}
+
 void tier_compare_turn(struct tier *t)
 {
     if (t->incomplete > 0 && next_to_leave(t) == NULL) {

@@ -37,6 +37,10 @@ static void take_finding(struct tier *t, struct tier_segment *s, bool found)
         return;
     tier_log(t, 2, "has the sequences %llu to %llu only on its disks, because its tier has lost their object",
              (unsigned long long)s->first, (unsigned long long)s->last);
+    uint64_t local = tier_local_gaps(t, (struct store_range){s->first, s->last}, NULL, NULL);
+    if (s->first <= t->incomplete && local < s->msgs)
+        tier_log(t, 3, "loses up to %llu of those messages, because its disk lacks them too",
+                 (unsigned long long)(s->msgs - local));
 }
 
 static void inspection_done(struct tier_job *job)

@@ -443,11 +443,11 @@ void tier_lead(struct tier *t)
     confirm(t);
     tier_trim(t);
     drop_from(t, 0);
-    bool may_evict = !t->view.replicated || t->members.share_bucket, is_awaited = tier_awaits_eviction(t, 0);
+    bool may_evict = !t->view.replicated || t->members.share_bucket;
     if (may_evict && t->incomplete > 0)
         evict(t, tier_end_of_incomplete(t));
     /* The stream stays recoverable until a recall ends. */
-    if (!t->settings.on && (!is_understood || is_awaited || !tier_recall_step(t)))
+    if (!t->settings.on && (!is_understood || t->incomplete > 0 || !tier_recall_step(t)))
         return;
     if (t->settings.on)
         find_waiting(t);

@@ -37,8 +37,8 @@ void tier_state(struct store *s, struct store_state *st)
     store_state(t->local, st);
     if (m->uploaded > 0 && st->last == m->uploaded)
         st->last_ts = m->uploaded_ts; /* This disk may never have had the message. */
-    uint64_t at_least = tier_awaits_eviction(t, 0) ? m->msgs : 0;
-    if (m->remote_msgs == 0 && at_least == 0)
+    uint64_t lacking_bytes, lacking = tier_lacking(t, &lacking_bytes);
+    if (m->remote_msgs == 0 && lacking == 0)
         return;
     if (!t->shared_known && local_index(t) != NULL) {
         t->shared_known = true;
@@ -51,9 +51,9 @@ void tier_state(struct store *s, struct store_state *st)
         oldest++;
     st->first = (*oldest)->oldest;
     st->first_ts = (*oldest)->oldest_ts;
-    st->msgs = max_u64(st->msgs + m->remote_msgs, at_least);
+    st->msgs += m->remote_msgs + lacking;
     st->msgs = min_u64(st->msgs, st->last - st->first + 1); /* A stale count is too high. */
-    st->bytes += m->remote_bytes;
+    st->bytes += m->remote_bytes + lacking_bytes;
     st->num_subjects += m->remote_subjects - t->shared_subjects;
     st->num_deleted = st->last - st->first + 1 - st->msgs;
 }
@@ -151,8 +151,9 @@ enum store_rc tier_filtered_state(struct store *s, slice filter, uint64_t from,
                                   struct store_subject_state *st)
 {
     struct tier *t = tier_of(s);
-    enum store_rc rc =
-        may_be_folded(t, filter) ? STORE_UNAVAILABLE : store_filtered_state(t->local, filter, from, st);
+    enum store_rc rc = may_be_folded(t, filter) || tier_awaits_eviction(t, from)
+                           ? STORE_UNAVAILABLE
+                           : store_filtered_state(t->local, filter, from, st);
     return rc == STORE_OK
                ? tally_remote(t, (struct store_filter){.subjects = &filter, .count = 1}, from, false, st)
                : rc;
@@ -176,8 +177,9 @@ static struct store_subject_state remote_state(const struct manifest *m, struct 
 enum store_rc tier_subject_state(struct store *s, slice subject, struct store_subject_state *st)
 {
     struct tier *t = tier_of(s);
-    enum store_rc rc =
-        may_be_folded(t, subject) ? STORE_UNAVAILABLE : store_subject_state(t->local, subject, st);
+    enum store_rc rc = may_be_folded(t, subject) || tier_awaits_eviction(t, 0)
+                           ? STORE_UNAVAILABLE
+                           : store_subject_state(t->local, subject, st);
     if (rc == STORE_NOT_FOUND)
         *st = (struct store_subject_state){0};
     else if (rc != STORE_OK)

@@ -5,8 +5,7 @@ bool tier_may_read(struct tier *t, uint64_t from)
 {
     bool awaits = tier_awaits_eviction(t, from);
     t->stalled = (tier_is_recovering(t) && t->troubles[TIER_READING].backoff.failures > 0) ||
-                 (awaits && (t->troubles[TIER_INSPECTING].backoff.failures > 1 ||
-                             t->troubles[TIER_SAVING].backoff.failures > 1));
+                 (awaits && tier_eviction_fails(t));
     return !t->held && !tier_is_recovering(t) && !awaits;
 }
 

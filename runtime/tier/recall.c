@@ -176,11 +176,18 @@ static bool fits_disk(const struct tier *t)
            atomic_load(t->service->disk_used) - tier_service_cached(t->service) + remote <= limit;
 }
 
+const char *tier_recall_obstacle(const struct tier *t)
+{
+    return t->incomplete > 0
+               ? "cannot turn its tier off before it has checked the objects that its disk needs"
+               : "cannot turn its tier off: " TIER_NO_ROOM_TEXT;
+}
+
 /* Without uploads, new messages would fill the disk for good. */
 void tier_review_recall(struct tier *t, bool leads)
 {
     bool is_off = !t->settings.on || t->recall_waits;
-    bool waits = leads && is_off && t->settings.is_possible && !fits_disk(t);
+    bool waits = leads && is_off && t->settings.is_possible && (!fits_disk(t) || t->incomplete > 0);
     if (waits == t->recall_waits)
         return;
     tier_step_down(t);
@@ -189,7 +196,7 @@ void tier_review_recall(struct tier *t, bool leads)
     if (!waits)
         return;
     t->troubles[TIER_SAVING].backoff = (struct backoff){0}; /* has_room may have reported the same. */
-    tier_log(t, 2, "%s", TIER_RECALL_WAITS_TEXT);
+    tier_log(t, 2, "%s", tier_recall_obstacle(t));
 }
 
 static bool has_room(struct tier *t)

@@ -556,7 +556,7 @@ void tier_status(struct tier *t, struct tier_status *out)
         out->retained +=
             m->garbage[i].deletions == 0 && (t->settings.reclaim == 0 || tier_reclaims(t, &m->garbage[i]));
     if (t->recall_waits)
-        out->error = TIER_RECALL_WAITS_TEXT;
+        out->error = tier_recall_obstacle(t);
     if (out->borrowed)
         out->error = "was recovered, and deletes nothing from its tier until you run `midge tier take-over`";
     if (manifest_size(m) > MANIFEST_SIZE_MAX / 10 * 8)

@@ -359,6 +359,11 @@ size_t tier_end_of_incomplete(const struct tier *);
  * blocks that eviction, because the disk then has the only copy of some messages. */
 bool tier_awaits_eviction(struct tier *, uint64_t from);
 
+/* Returns whether reads wait for that eviction, and it keeps failing. */
+bool tier_eviction_fails(struct tier *);
+/* Returns the number of messages that the eviction will bring back, and estimates their bytes. */
+uint64_t tier_lacking(struct tier *, uint64_t *bytes);
+
 /* ---- members.c ---- */
 
 void tier_members_turn(struct tier *);
@@ -458,8 +463,9 @@ static inline bool tier_reclaims(const struct tier *t, const struct tier_garbage
 void tier_collect_garbage(struct tier *);
 
 void tier_adopt_step(struct tier *);
-#define TIER_NO_ROOM_TEXT      "its messages would exceed max_file_store, so they stay in the tier"
-#define TIER_RECALL_WAITS_TEXT "cannot turn its tier off: " TIER_NO_ROOM_TEXT
+#define TIER_NO_ROOM_TEXT "its messages would exceed max_file_store, so they stay in the tier"
+/* Returns why recall_waits is set. */
+const char *tier_recall_obstacle(const struct tier *);
 /* Sets recall_waits at the start of a turn. It steps down if that changes, as an update of the settings does.
  */
 void tier_review_recall(struct tier *, bool leads);

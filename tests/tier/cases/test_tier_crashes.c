@@ -82,6 +82,36 @@ static void messages_that_neither_disk_nor_bucket_has_stay_in_the_manifest(void)
     }
 }
 
+static void consumers_and_limits_count_what_only_the_tier_has(void)
+{
+    open_with(1, TIER,
+              "\"discard\":\"new\",\"max_msgs\":20,\"metadata\":{\"midge.tier.upload_interval\":\"200ms\"}");
+    NEED(rig_publish(r, 0, 1, 20, 2, 100) && rig_await(r, 0, INFO, "", "\"uploaded_seq\":20,"));
+    NEED(rig_expect(r, 0, "$JS.API.CONSUMER.CREATE.S.P",
+                    consumer_with("P", "\"deliver_policy\":\"last_per_subject\",\"filter_subject\":\"s.*\""),
+                    "\"config\""));
+    rig_stop(r, 0);
+    NEED(files_remove_tree(sim_disk_base(sim_server_disk(r->servers[0])), RIG_STREAM_DIR "/msgs") ==
+         STORE_OK);
+    bucket->faults.down = true;
+    rig_start(r, 0);
+    rig_run(r, 5 * RIG_SECOND);
+    CU_ASSERT_TRUE(rig_expect(r, 0, "s.0", "", "maximum messages exceeded"));
+    CU_ASSERT_TRUE(rig_expect(r, 0, "$JS.API.CONSUMER.CREATE.S.A",
+                              consumer_with("A", "\"deliver_policy\":\"all\""), "\"config\""));
+    /* The reply waits for the true start. */
+    (void)rig_request(r, 0, false, "$JS.API.CONSUMER.CREATE.S.L",
+                      consumer_with("L", "\"deliver_policy\":\"last\",\"filter_subject\":\"s.1\""),
+                      RIG_SECOND);
+    CU_ASSERT_TRUE(rig_expect(r, 0, PURGE, "{\"seq\":3}", SUCCESS));
+    bucket->faults.down = false;
+    wait_minutes(1);
+    CU_ASSERT_TRUE(rig_expect(r, 0, "$JS.API.CONSUMER.MSG.NEXT.S.A", "1", "message-3-"));
+    CU_ASSERT_TRUE(rig_expect(r, 0, "$JS.API.CONSUMER.MSG.NEXT.S.L", "1", "message-19-"));
+    CU_ASSERT_TRUE(rig_expect(r, 0, "$JS.API.CONSUMER.MSG.NEXT.S.P", "1", "message-19-"));
+    rig_close(r);
+}
+
 static void a_rollup_that_fails_removes_nothing(void)
 {
     open_with(1, TIER, TIERED ",\"allow_rollup_hdrs\":true");
@@ -233,6 +263,8 @@ static void only_reads_of_an_incomplete_segment_wait_for_the_bucket(void)
         rig_run(r, 5 * RIG_SECOND);
         CU_ASSERT_TRUE(rig_expect(r, 0, GET, "{\"seq\":39}", store_rc_text(STORE_UNAVAILABLE)));
         CU_ASSERT_TRUE(rig_expect(r, 0, GET, "{\"last_by_subj\":\"s.1\"}", store_rc_text(STORE_UNAVAILABLE)));
+        if (kind == TURNS_OFF)
+            sim_bucket_lose(bucket, first);
         if (kind == RESTARTS)
             restart(0, SIM_END_POWER);
         NEED(kind != TURNS_OFF || rig_expect(r, 0, UPDATE, STREAM "\"metadata\":{}}", "\"config\""));
@@ -316,6 +348,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(an_incomplete_disk_keeps_the_messages_of_lost_objects),
     UNIT_TEST(only_reads_of_an_incomplete_segment_wait_for_the_bucket),
     UNIT_TEST(messages_that_neither_disk_nor_bucket_has_stay_in_the_manifest),
+    UNIT_TEST(consumers_and_limits_count_what_only_the_tier_has),
     UNIT_TEST(a_rollup_that_fails_removes_nothing),
     UNIT_TEST(limits_hold_after_a_recall_that_was_not_saved),
     UNIT_TEST(a_rollup_of_recalled_messages_waits_for_the_manifest),
