@@ -187,6 +187,8 @@ target_link_options(test_sublist_race PRIVATE -Wl,--wrap=tree_prune -Wl,--wrap=t
 # /healthz while a stream cannot write.
 midge_warnings_for(test_write_health.c)
 midge_test(test_write_health test_write_health.c)
+midge_warnings_for(test_uncommitted.c)
+midge_test(test_uncommitted test_uncommitted.c)
 
 # /healthz under load, on a removed server and without an account; consumers through restarts and deletions.
 midge_warnings_for(test_health.c test_stream_copies.c test_consumer_lifecycle.c)

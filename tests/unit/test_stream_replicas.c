@@ -350,7 +350,7 @@ static void test_fast_duplicates(void)
     fast(&g, "x.2.fail.4.1", ID, FLOW(4, 2));
     fast(&g, "x.2.fail.5.3", NULL, DONE(1, "x", 4));
     rig_publish(&g.replica[0], "s.a", "Nats-Msg-Id: j\n", "");
-    fast(&g, "y.2.fail.1.2", "Nats-Msg-Id: j\n",
+    fast(&g, "y.1.fail.1.2", "Nats-Msg-Id: j\n",
          "{\"error\":{\"code\":409,\"err_code\":10158,\"description\":\"duplicate message id is in "
          "process\"},\"stream\":\"S\",\"seq\":0}\n");
     fast(&g, "y.2.ok.1.2", "Nats-Msg-Id: j\n",
@@ -426,6 +426,26 @@ static void test_fast_next_leader(void)
     stop(&g);
 }
 
+static void test_dropped_copy_is_not_committed(void)
+{
+    static struct group g;
+    struct stream_rig *r = &g.replica[0];
+    const struct stream_entry copy = {
+        .kind = STREAM_STORE, .sourced = true, .message.subject = SLICE_LIT("s.a")};
+    start(&g, BATCHED);
+    CU_ASSERT_EQUAL(stream_ingest(r->stream, &copy, r->now), STREAM_APPLIED);
+    uint64_t mark = stream_proposal_mark(r->stream);
+    CU_ASSERT_FALSE(stream_has_committed(r->stream, mark));
+    stream_proposal_dropped(r->stream, &g.log[0].e);
+    g.proposed = 0;
+    CU_ASSERT_FALSE(stream_has_committed(r->stream, mark));
+    CU_ASSERT_FALSE(stream_has_committed(r->stream, stream_proposal_mark(r->stream)));
+    stream_set_leader(r->stream, false, r->now);
+    stream_set_leader(r->stream, true, r->now);
+    CU_ASSERT_TRUE(stream_has_committed(r->stream, stream_proposal_mark(r->stream)));
+    stop(&g);
+}
+
 /* What the log never gives back is missing in its batch. */
 static void test_fast_lost(void)
 {
@@ -477,6 +497,7 @@ int main(int argc, char **argv)
         UNIT_TEST(test_fast_next_leader),
         UNIT_TEST(test_follower_stages_nothing),
         UNIT_TEST(test_fast_lost),
+        UNIT_TEST(test_dropped_copy_is_not_committed),
         UNIT_TEST(test_fast_hidden),
     };
     return unit_run("stream_replicas", tests, sizeof(tests) / sizeof(tests[0]), argc, argv);

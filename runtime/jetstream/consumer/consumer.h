@@ -44,6 +44,7 @@ struct consumer_stream {
     const struct stream_config *config;
     struct store *store;
     uint64_t visible;    /* the highest sequence that is durable or committed, and may be delivered */
+    uint64_t lost_from;  /* during a rollback: the first of the store's writes that it takes back; else 0 */
     int64_t created;     /* the stream's creation time, which identifies it */
     int64_t wall_offset; /* the wall clock minus the monotonic clock; a change needs a consumer_run */
     slice account;       /* the account's name */

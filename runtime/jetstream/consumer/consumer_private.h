@@ -135,6 +135,10 @@ struct consumer {
     struct due_heap due;
     int64_t stamp_offset;                 /* the delivery times in the state minus their monotonic times */
     struct byte_buf undo, undo_positions; /* undo.c */
+    struct {
+        uint64_t mark; /* the store's `written` at the creation or the last reset, or 0 */
+        uint64_t next; /* where to go back to; 0: where the configuration says */
+    } undo_start;
     uint64_t unchecked_from; /* pending messages from here on may have left the stream; UINT64_MAX: none */
 
     struct order *order;       /* NULL: it is not ordered, or the index is yet to be built */
@@ -289,6 +293,8 @@ void note_refiltered(struct consumer *, int64_t now);
 /* ---- start.c ---- */
 /* Sets the first sequence of a new consumer from its deliver policy. Returns the store's result. */
 enum store_rc choose_start(struct consumer *, int64_t now);
+/* Returns the start that the configuration selects now, or 1 if the store cannot tell. */
+uint64_t configured_start(struct consumer *);
 /* Returns whether choose_start may have left the consumer before its start time, because a tier had to
  * download an index first. */
 bool start_may_be_early(const struct consumer *);
@@ -591,6 +597,9 @@ void advise_pin(struct consumer *, slice group, const char *reason, int64_t now)
 void undo_note(struct consumer *, uint64_t seq);
 /* Records the consumer's position before it can pass undelivered messages that have left the stream. */
 void undo_note_position(struct consumer *);
+/* Records that the consumer starts at `at`, or as configured for 0, by what the store holds now. A reset to
+ * the floor `resumes`, and still owes the messages whose removals are not durable. */
+void undo_note_start(struct consumer *, uint64_t at, bool resumes);
 /* Frees the records of removals that are durable. */
 void undo_trim(struct consumer *);
 /* After a rollback, tracks the messages again that are back in the stream. */

@@ -150,6 +150,17 @@ void consumer_stream_caught_up(struct consumer *c, int64_t now)
     count_restart(c);
 }
 
+uint64_t configured_start(struct consumer *c)
+{
+    struct store_state st;
+    uint64_t start = c->config.opt_start_seq, next = c->next;
+    store_state(c->stream->store, &st);
+    c->next = 0; /* The list of last messages begins there. */
+    enum store_rc rc = start > 0 ? STORE_OK : start_of(c, &st, &start);
+    c->next = next;
+    return rc == STORE_OK && start > 0 ? start : 1;
+}
+
 enum store_rc choose_start(struct consumer *c, int64_t now)
 {
     struct store_state st;
@@ -164,6 +175,7 @@ enum store_rc choose_start(struct consumer *c, int64_t now)
     if (start < st.first)
         start = st.first;
     c->next = start > 0 ? start : 1;
+    undo_note_start(c, 0, false);
     const struct consumer_entry e = {.kind = CONSUMER_ENTRY_RESET,
                                      .stream = c->next,
                                      .count = c->lasts.loading || c->lasts.left > 0 ? st.last : 0};

@@ -82,10 +82,43 @@ void undo_note_position(struct consumer *c)
     buf_bytes(b, &(struct undo_position){p.written, c->next, removed_count(c)}, sizeof last);
 }
 
+/* Returns the lower position, where 0 stands for none. */
+static uint64_t earlier(uint64_t a, uint64_t b)
+{
+    return a == 0 || (b != 0 && b < a) ? b : a;
+}
+
+void undo_note_start(struct consumer *c, uint64_t at, bool resumes)
+{
+    struct store_progress p;
+    if (!may_roll_back(c))
+        return;
+    store_progress(c->stream->store, &p);
+    if (resumes) {
+        undo_trim(c);
+        at = earlier(at, trim_positions(c, 0));
+        for (size_t i = 0; i < c->undo.len; i += record_at(c, i).size)
+            at = earlier(at, record_at(c, i).message.sseq);
+        if (c->undo_start.mark > p.durable && c->undo_start.next < at)
+            at = c->undo_start.next;
+    }
+    c->undo_start.mark = p.written;
+    c->undo_start.next = at;
+}
+
+/* Returns the right start if the consumer's has rested on writes that are rolled back, or else 0. */
+static uint64_t corrected_start(struct consumer *c)
+{
+    bool is_void = c->stream->lost_from > 0 && c->undo_start.mark >= c->stream->lost_from;
+    c->undo_start.mark = 0;
+    return !is_void ? 0 : c->undo_start.next > 0 ? c->undo_start.next : configured_start(c);
+}
+
 /* What the consumer has delivered while the write was under way is delivered again. */
 static void undo_position(struct consumer *c)
 {
-    uint64_t next = trim_positions(c, UINT64_MAX), lasts_through = state_of(c)->lasts_through;
+    uint64_t next = earlier(trim_positions(c, UINT64_MAX), corrected_start(c));
+    uint64_t lasts_through = state_of(c)->lasts_through;
     buf_free(&c->undo_positions);
     if (next == 0 || next >= stored_cursor(c))
         return;

@@ -187,6 +187,24 @@ static void get_if_current(void *ctx, bool current)
         finish_as(w, js_fail(&w->failure, JS_ERR_CLUSTER_NOT_AVAIL));
 }
 
+static void report_absence(void *ctx, const struct js_failure *failure, uint64_t count)
+{
+    const struct js_failure absence = ((struct js_waiter *)ctx)->failure;
+    when_done(ctx, failure != NULL ? failure : &absence, count);
+}
+
+/* A failed write or a crash can bring back a message that was not found. */
+static void when_deleted(void *ctx, const struct js_failure *failure, uint64_t count)
+{
+    struct js_waiter *w = ctx;
+    if (failure == NULL || failure->error == JS_ERR_STREAM_STORE_FAILED) {
+        when_done(w, failure, count);
+        return;
+    }
+    w->failure = *failure;
+    stream_when_durable(w->stream->engine, report_absence, w, count);
+}
+
 static void delete_message(struct js_waiter *w)
 {
     if (w->task->remove.erase)
@@ -197,7 +215,7 @@ static void delete_message(struct js_waiter *w)
         finish_in_log(w, replica_remove(w->stream, w->task));
         return;
     }
-    stream_remove(w->stream->engine, w->task->remove.seq, w->task->remove.erase, when_done, w, now_of(w));
+    stream_remove(w->stream->engine, w->task->remove.seq, w->task->remove.erase, when_deleted, w, now_of(w));
 }
 
 /* ---- who leads ---- */

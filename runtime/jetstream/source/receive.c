@@ -262,7 +262,8 @@ void upstream_confirm(struct upstream *in)
         return;
     uint64_t coming =
         stream_last_proposed(s->options.stream); /* less than once thought, when something was refused */
-    if (stream_visible(s->options.stream) < (coming < in->safe ? coming : in->safe))
+    if (stream_visible(s->options.stream) < (coming < in->safe ? coming : in->safe) ||
+        !stream_has_committed(s->options.stream, in->proposals))
         return;
     codec_headers_begin(&hdr, 0, SLICE_EMPTY);
     put_number(&hdr, SLICE_LIT("Nats-Last-Consumer"), in->flow_delivery);
@@ -288,6 +289,7 @@ static void on_flow_request(struct upstream *in, slice reply)
     in->flow_delivery = in->delivery;
     in->flow_seq = in->seq;
     in->safe = stream_last_proposed(in->all->options.stream);
+    in->proposals = stream_proposal_mark(in->all->options.stream);
     upstream_confirm(in);
 }
 

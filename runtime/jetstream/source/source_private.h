@@ -140,7 +140,7 @@ struct upstream {
 
     /* A flow control reply that waits until sequence `safe` is visible. */
     struct codec_out flow_reply;
-    uint64_t flow_delivery, flow_seq, safe;
+    uint64_t flow_delivery, flow_seq, safe, proposals;
     struct codec_out stalled; /* the reply subject that heartbeats report as stalled */
     unsigned stalls;
 };

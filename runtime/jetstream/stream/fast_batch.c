@@ -61,10 +61,10 @@ void fast_batches_drop(struct stream *s)
         drop(s, &s->fast);
 }
 
-void fast_batches_fail(struct stream *s, uint64_t durable, enum store_rc rc)
+void fast_batches_fail(struct stream *s, uint64_t from, enum store_rc rc)
 {
     for (struct fast_batch *b = s->fast; b != NULL; b = b->next) {
-        if (b->mark > durable)
+        if (b->mark >= from)
             b->failed = rc;
     }
 }
@@ -138,7 +138,8 @@ static void send_gap(const struct incoming *d, uint64_t expected, uint64_t seq)
 
 static void send_error(const struct incoming *d, uint64_t seq)
 {
-    struct codec_out out = js_out();
+    uint8_t text[STREAM_FAILURE_MAX];
+    struct codec_out out = codec_out_on(text, sizeof text);
     struct codec_json_writer w = codec_json_writer_on(&out);
     codec_json_object(&w);
     codec_json_put_string(&w, "type", SLICE_LIT("err"));
@@ -149,7 +150,6 @@ static void send_error(const struct incoming *d, uint64_t seq)
     if (codec_out_ok(&out))
         reply_despite_no_ack(d->s, d->entry->message.reply, codec_out_slice(&out),
                              d->reveals_state ? reply_mark(d->s) : 0);
-    free(out.ptr);
 }
 
 /* The batch is over; `seq` is that of its last message in the stream. */
@@ -263,7 +263,7 @@ static void repeated(const struct incoming *d, const struct fast_position *p, st
     struct fast_batch *b = *at;
     b->mark = reply_mark(d->s);
     settle(b);
-    if (b->coming == 0)
+    if (b->coming == 0 && (of > 0 || d->s->inflight.msgs == 0))
         acknowledge(d, b);
     if (p->op != FAST_COMMIT)
         return;

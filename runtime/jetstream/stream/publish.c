@@ -142,20 +142,37 @@ uint64_t stream_last_proposed(const struct stream *s)
     return st.last + s->inflight.msgs;
 }
 
-void inflight_resolved(struct incoming *d)
+uint64_t stream_proposal_mark(const struct stream *s)
+{
+    return s->landed + s->inflight.msgs;
+}
+
+bool stream_has_committed(const struct stream *s, uint64_t mark)
+{
+    return !s->dropped_a_copy && (s->landed >= mark || s->inflight.msgs == 0);
+}
+
+static void leave_inflight(struct incoming *d)
 {
     if (d->s->inflight.msgs > 0)
         inflight_remove(&d->s->inflight, d->subject, header_value(&d->headers, HEADER_MSG_ID), size_of(d),
                         rollup_requested(d) == ROLLUP_ALL);
 }
 
+void inflight_resolved(struct incoming *d)
+{
+    d->s->landed += d->s->inflight.msgs > 0;
+    leave_inflight(d);
+}
+
 void stream_proposal_dropped(struct stream *s, const struct stream_entry *e)
 {
     struct incoming d = {.s = s, .entry = e};
     registry_interrupted(&s->consumer_registry);
+    s->dropped_a_copy |= e->sourced;
     if (e->kind != STREAM_STORE || !incoming_begin(&d))
         return;
-    inflight_resolved(&d);
+    leave_inflight(&d);
     s->proposed_id.len =
         0; /* that of an earlier proposal is not kept: no expected id matches until it lands */
     fast_lost(&d);
@@ -173,6 +190,7 @@ static void change_role(struct stream *s, bool leads, int64_t now)
     if (s->tier != NULL)
         tier_step_down(s->tier);
     inflight_free(&s->inflight);
+    s->dropped_a_copy = false;
     fast_batches_lead(s, now);
     s->expire_at = stream_wall(s, now);
     if (leads)

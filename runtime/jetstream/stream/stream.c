@@ -74,7 +74,9 @@ static void on_progress(void *ctx, struct store_progress p, enum store_rc rc)
         return;
     if (rc != STORE_OK) {
         reply_queue_fail(&s->waiting, p.durable, rc);
-        fast_batches_fail(s, p.durable, rc);
+        fast_batches_fail(s, p.durable + 1, rc);
+        if (s->view.lost_from == 0)
+            s->view.lost_from = p.durable + 1;
         s->rewound = s->schedules_void = s->consumer_registry.owes_sweep = true;
         registry_interrupted(&s->consumer_registry);
     }
@@ -411,6 +413,8 @@ bool stream_roll_back(struct stream *s, int64_t now)
         registry_purged(s, &(struct stream_purged){.first = 1, .last = st.last, .some = true}, now);
     else
         registry_rewound(s, st.last, now);
+    if (!s->rewound)
+        s->view.lost_from = 0;
     store_finish_tail(store_local(s->store));
     return !s->rewound;
 }

@@ -382,8 +382,14 @@ bool stream_submit(struct stream *, const struct stream_entry *, int64_t now);
  * that the caller can retry. On a replicated stream, STREAM_APPLIED means that the entry was proposed.
  * Returns STREAM_LATER also on a follower, and if the entry cannot be proposed now. */
 enum stream_applied stream_ingest(struct stream *, const struct stream_entry *, int64_t now);
-/* Returns the last sequence that the stream will have once all entries in flight are applied. */
+/* Returns the last sequence that the stream will have once all messages in flight are applied. It does not
+ * count the gaps that a mirror has proposed. */
 uint64_t stream_last_proposed(const struct stream *);
+/* Returns a mark for the messages that this leader has proposed so far. */
+uint64_t stream_proposal_mark(const struct stream *);
+/* Returns whether the copied messages before that mark are committed. After the log has refused one, it
+ * returns false until the leader changes. */
+bool stream_has_committed(const struct stream *, uint64_t mark);
 /* Applies an entry: a committed one on each replica, or any entry if the stream is not replicated. The
  * leader replies to the publisher. `seq` may be NULL. It receives the message's sequence or, for
  * STREAM_REMOVE and STREAM_PURGE, the number of removed messages. */

@@ -134,6 +134,8 @@ struct stream {
     struct reply_queue waiting;
     struct reply_queue owed;     /* see owed.h */
     struct inflight inflight;    /* proposed and not yet applied */
+    uint64_t landed;             /* counts the messages that have left `inflight` by being applied */
+    bool dropped_a_copy;         /* the log has refused a copied message under this leader */
     struct atomic_batch *atomic; /* the open atomic batches */
     size_t atomic_open;
     size_t staged_bytes;
@@ -358,8 +360,9 @@ void fast_lost(const struct incoming *);
 void fast_batches_lead(struct stream *, int64_t now);
 void fast_batches_expire(struct stream *, int64_t now);
 void fast_batches_drop(struct stream *);
-/* Marks the batches that have messages above the durable watermark. Their next message ends them. */
-void fast_batches_fail(struct stream *, uint64_t durable, enum store_rc);
+/* Marks the batches whose latest message has the reply_mark `from` or a later one. Their next message ends
+ * them. */
+void fast_batches_fail(struct stream *, uint64_t from, enum store_rc);
 
 /* ---- publish.c ---- */
 

@@ -1,0 +1,164 @@
+/* No reply, ack or consumer position rests on a write that is not committed and can still be lost. */
+#include "sim/cluster_rig.h"
+#include "sim/sim_disk.h"
+#include "sim/sim_env.h"
+#include "unit.h"
+
+#include <errno.h>
+
+#define API    "$JS.API."
+#define CREATE API "CONSUMER.CREATE.S.C"
+#define NEXT   API "CONSUMER.MSG.NEXT.S.C"
+#define PURGE  API "STREAM.PURGE.S"
+#define DELETE API "STREAM.MSG.DELETE.S"
+#define FIRST  "{\"seq\":1,\"no_erase\":true}"
+#define NEED   CU_ASSERT_TRUE_FATAL
+#define CONSUMER(policy)                                                                                  \
+    "{\"stream_name\":\"S\",\"config\":{\"name\":\"C\",\"ack_policy\":\"explicit\",\"mem_storage\":true," \
+    "\"inactive_threshold\":3600000000000,\"filter_subject\":\"s.*\",\"deliver_policy\":\"" policy "\"}}"
+
+enum { SEEDS = 3 };
+
+static struct cluster_rig rig;
+
+struct request {
+    const char *subject, *body;
+};
+
+static void open_with_three_messages(uint64_t seed, int history)
+{
+    char config[128];
+    snprintf(config, sizeof config, "{\"name\":\"S\",\"subjects\":[\"s.*\"],\"max_msgs_per_subject\":%d}",
+             history);
+    rig_open(&rig, seed, 1, "");
+    NEED(rig_await(&rig, 0, API "STREAM.CREATE.S", config, "did_create"));
+    NEED(rig_expect(&rig, 0, "s.a", "old-a", "\"seq\":1") &&
+         rig_expect(&rig, 0, "s.b", "old-b", "\"seq\":2") &&
+         rig_expect(&rig, 0, "s.c", "old-c", "\"seq\":3"));
+}
+
+/* Sends both requests while the disk hangs, and then fails its fsync. Returns the replies. */
+static const char *overlap(struct request failing, struct request second)
+{
+    struct sim_client *c = rig_client(&rig, 0, false);
+    const struct request both[] = {failing, second};
+    rig_run(&rig, RIG_SECOND);
+    sim_server_stall(rig.servers[0], SIM_STALL_JOBS);
+    for (size_t i = 0; i < 2; i++) {
+        sim_client_send(c, "PUB %s _A.%zu %zu\r\n%s\r\n", both[i].subject, i, strlen(both[i].body),
+                        both[i].body);
+        rig_run(&rig, RIG_SECOND / 20);
+    }
+    sim_disk_fail(sim_server_disk(rig.servers[0]),
+                  (struct sim_disk_rule){.ops = SIM_OP(SIM_SYNC), .times = 1, .error = -EIO});
+    sim_server_stall(rig.servers[0], SIM_STALL_NONE);
+    rig_run(&rig, 3 * RIG_SECOND);
+    const char *replies = sim_client_sync(c);
+    CU_ASSERT_PTR_NOT_NULL(strstr(replies, "input/output error"));
+    return replies;
+}
+
+static void a_new_consumer_starts_by_what_the_stream_keeps(void)
+{
+    static const struct {
+        int history;
+        struct request failing;
+        const char *consumer, *first;
+    } cases[] = {
+        {5, {PURGE, ""}, CONSUMER("all"), "old-a"},
+        {1, {"s.a", "lost"}, CONSUMER("all"), "old-a"},
+        {1, {"s.a", "lost"}, CONSUMER("last_per_subject"), "old-a"},
+        {5, {"s.a", "lost"}, CONSUMER("last_per_subject"), "old-a"},
+        {5, {"s.a", "lost"}, CONSUMER("last"), "old-c"},
+        {5, {"s.a", "lost"}, CONSUMER("new"), "later"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+            open_with_three_messages(seed, cases[i].history);
+            (void)overlap(cases[i].failing, (struct request){CREATE, cases[i].consumer});
+            NEED(rig_expect(&rig, 0, CREATE, cases[i].consumer, "\"config\""));
+            NEED(rig_expect(&rig, 0, "s.z", "later", "\"seq\":4"));
+            CU_ASSERT_TRUE(rig_expect(&rig, 0, NEXT, "1", cases[i].first));
+            rig_close(&rig);
+        }
+    }
+}
+
+static void a_reset_keeps_a_message_whose_removal_fails(void)
+{
+    static const struct request removals[] = {{DELETE, FIRST}, {"s.a", "lost"}, {PURGE, ""}};
+    for (size_t i = 0; i < sizeof removals / sizeof removals[0]; i++) {
+        for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+            open_with_three_messages(seed, 1);
+            NEED(rig_expect(&rig, 0, CREATE, CONSUMER("all"), "\"config\""));
+            NEED(rig_expect(&rig, 0, NEXT, "1", "old-a") && rig_expect(&rig, 0, NEXT, "1", "old-b"));
+            (void)overlap(removals[i], (struct request){API "CONSUMER.RESET.S.C", ""});
+            CU_ASSERT_TRUE(rig_expect(&rig, 0, NEXT, "1", "old-a"));
+            rig_close(&rig);
+        }
+    }
+}
+
+static void a_repeated_delete_waits_for_the_first(void)
+{
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        const struct request request = {DELETE, FIRST};
+        open_with_three_messages(seed, 1);
+        const char *reply = overlap(request, request);
+        CU_ASSERT_TRUE(strstr(reply, "MSG _A.1 ") != NULL && strstr(reply, "found") == NULL);
+        rig_close(&rig);
+    }
+}
+
+/* Delays the followers' replies to server 0, and holds back what that sends to them. */
+static void disturb_followers(int64_t delay, bool stalls)
+{
+    for (unsigned i = 1; i < rig.count; i++) {
+        sim_delay(sim_server_host(rig.servers[i]), sim_server_host(rig.servers[0]), delay);
+        rig_stall(&rig, 0, i, stalls);
+    }
+}
+
+/* Server 0 has the origin and leads the mirror S. A gap and one copy get committed, and a second copy does
+ * not. */
+static void a_mirror_acknowledges_no_uncommitted_copy_after_a_gap(void)
+{
+    rig_open(&rig, 1, 3, "");
+    rig.tag = "here";
+    NEED(rig_reload(&rig, 0));
+    NEED(rig_await(&rig, 0, API "STREAM.CREATE.O",
+                   "{\"name\":\"O\",\"subjects\":[\"o.*\"],\"retention\":\"interest\",\"placement\":{"
+                   "\"tags\":[\"here\"]}}",
+                   "did_create"));
+    NEED(rig_await(
+        &rig, 0, API "STREAM.CREATE.S",
+        "{\"name\":\"S\",\"num_replicas\":3,\"mirror\":{\"name\":\"O\",\"filter_subject\":\"o.a\"}}",
+        "did_create"));
+    NEED(rig_lead(&rig, 0));
+    rig_run(&rig, 5 * RIG_SECOND);
+    NEED(rig_expect(&rig, 0, "o.a", "", "\"seq\":1}") &&
+         rig_await(&rig, 0, API "STREAM.INFO.O", "", "\"messages\":0,"));
+    disturb_followers(3 * RIG_SECOND / 2, false);
+    for (int i = 0; i < 5; i++)
+        NEED(rig_expect(&rig, 0, "o.b", "", "\"seq\":"));
+    NEED(rig_expect(&rig, 0, "o.a", "committed", "\"seq\":7}"));
+    rig_run(&rig, RIG_SECOND / 10);
+    disturb_followers(3 * RIG_SECOND / 2, true);
+    NEED(rig_expect(&rig, 0, "o.a", "uncommitted", "\"seq\":8}"));
+    rig_run(&rig, 2 * RIG_SECOND);
+    rig_kill(&rig, 0);
+    rig_run(&rig, 30 * RIG_SECOND);
+    disturb_followers(0, false);
+    rig_start(&rig, 0);
+    CU_ASSERT_TRUE(rig_await(&rig, 1, API "STREAM.INFO.S", "", "\"messages\":3,"));
+    CU_ASSERT_TRUE(rig_await(&rig, 1, API "STREAM.INFO.O", "", "\"messages\":0,"));
+    rig_close(&rig);
+}
+
+static const struct unit_test tests[] = {
+    UNIT_TEST(a_new_consumer_starts_by_what_the_stream_keeps),
+    UNIT_TEST(a_reset_keeps_a_message_whose_removal_fails),
+    UNIT_TEST(a_repeated_delete_waits_for_the_first),
+    UNIT_TEST(a_mirror_acknowledges_no_uncommitted_copy_after_a_gap),
+};
+UNIT_MAIN("Uncommitted writes", tests)
