@@ -439,6 +439,11 @@ static enum store_rc open_dir(struct consumer_store *c, slice meta, char why[64]
         return open_files(c, meta, why);
     storage_await_edits(storage_of(c->host.port), c->dir);
     int rc = disk_stat(c->host.disk, c->dir, &st);
+    if (rc == 0 && storage_has_removal(storage_of(c->host.port), c->dir)) {
+        /* The removal of an earlier consumer has failed, and its repetition would take this one's files. */
+        rc = storage_settle_edits(c->host.port, c->dir);
+        rc = rc == 0 ? disk_stat(c->host.disk, c->dir, &st) : rc;
+    }
     if (rc != -ENOENT)
         return rc == 0 ? open_files(c, meta, why) : files_rc(rc);
     /* The journal creates no stream's directory for a consumer, or it could bring a deleted one back. */
