@@ -181,6 +181,9 @@ static const struct exemption exemptions[] = {
     /* The hop of a trace is a header, which counts against max_bytes. */
     {"trace-hop-takes-room", ALLOWED, "^. state: /message", "^(publish|update)",
      {CLUSTER, "Nats-Trace-Dest", "<S> .*'max_bytes':[1-9]"}},
+    /* The ID of a redriven message ends with a nonce, without leading zeros. */
+    {"redrive-id-varies-in-length", ALLOWED, "^S state: /message", "^(publish|update) S .*\\[same last sequence]",
+     {"^api S.*REDRIVE", "S .*'workqueue'", "S .*'max_bytes':1500"}},
     /* Removals by a copy's acks or by a tier's limits follow a publish, and race with the next one. */
     {"removal-races-with-a-pipeline", ALLOWED, "^[STR] state: /message",
      "^publish . (pipelined|fast).*\\[[ST] removed a new message]",
@@ -211,7 +214,7 @@ static const struct exemption exemptions[] = {
     {"failed-creation-comes-back", DEFECT, "^. unhealthy: the list of streams.*'<S>'", CRASH,
      {"^stream <S> .*during failing_disk.*inconclusive"}},
     /* The finished jobs that a deleted copier has kept stay until the next sweep. */
-    {"deleted-copier-keeps-jobs", DEFECT, "^. state: /message", EVENT,
+    {"deleted-copier-keeps-jobs", DEFECT, "^. state: /message", EVENT "|^delete [MG].*\\[subject has more]",
      {"<S> .*'workqueue'", "^consumer <S>.*'sourcing':true(.|\n)*drop <S>|^delete [MGH]|^update G .*'sources':\\[]"}},
     /* A copy attaches again after a restore of either stream, and its origin then takes it for a new one. */
     {"redrive-repeats-in-a-copy", DEFECT, "^[MG] state: /(message|state)", "^api S.*REDRIVE",

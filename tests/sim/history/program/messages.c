@@ -134,8 +134,9 @@ static void publish_fast(struct batch *b, struct json *replies)
     struct json *ack;
     while (json_get(ack = take_ack(b, inbox), "type") != NULL) {
         const char *why = json_text_at(ack, "error.description");
-        if (b->world->run->has_trouble && (strstr(why, "no space") != NULL || strstr(why, "memory") != NULL ||
-                                           strstr(why, "input/output") != NULL))
+        if (b->world->run->has_trouble &&
+            (strstr(why, "no space") != NULL || strstr(why, "memory") != NULL ||
+             strstr(why, "unavailable") != NULL || strstr(why, "input/output") != NULL))
             json_put(replies, NULL, ack);
         else
             json_free(ack);
