@@ -110,6 +110,35 @@ static void a_repeated_delete_waits_for_the_first(void)
     }
 }
 
+static void a_backup_has_no_write_that_fails(void)
+{
+    open_with_three_messages(1, 1);
+    struct sim_client *receiver = rig_client(&rig, 0, false);
+    sim_client_send(receiver, "SUB backup 9\r\n");
+    (void)overlap((struct request){PURGE, ""},
+                  (struct request){API "STREAM.SNAPSHOT.S", "{\"deliver_subject\":\"backup\"}"});
+    CU_ASSERT_PTR_NOT_NULL(strstr(sim_client_sync(receiver), "NATS/1.0 500 "));
+    rig_close(&rig);
+}
+
+static void a_replicated_source_cuts_no_subject(void)
+{
+    char subject[3503] = "o.";
+    memset(subject + 2, 'x', sizeof subject - 3);
+    rig_open(&rig, 1, 3, "");
+    NEED(rig_await(&rig, 0, API "STREAM.CREATE.O", "{\"name\":\"O\",\"subjects\":[\"o.*\"]}", "did_create"));
+    NEED(rig_await(&rig, 0, API "STREAM.CREATE.S",
+                   "{\"name\":\"S\",\"num_replicas\":3,\"sources\":[{\"name\":\"O\",\"subject_transforms\":[{"
+                   "\"src\":\"o.*\","
+                   "\"dest\":\"$1.$1.$1.$1.$1.$1.$1.$1.$1.$1.$1.$1.$1.$1.$1.$1.$1.$1.$1.$1\"}]}]}",
+                   "did_create"));
+    NEED(rig_expect(&rig, 0, subject, "", "\"seq\":1"));
+    rig_run(&rig, 5 * RIG_SECOND);
+    CU_ASSERT_TRUE(rig_expect(&rig, 0, API "STREAM.INFO.S", "", "\"messages\":0,"));
+    CU_ASSERT_TRUE(rig_await(&rig, 0, API "STREAM.INFO.S", "", "10077"));
+    rig_close(&rig);
+}
+
 /* Delays the followers' replies to server 0, and holds back what that sends to them. */
 static void disturb_followers(int64_t delay, bool stalls)
 {
@@ -119,9 +148,8 @@ static void disturb_followers(int64_t delay, bool stalls)
     }
 }
 
-/* Server 0 has the origin and leads the mirror S. A gap and one copy get committed, and a second copy does
- * not. */
-static void a_mirror_acknowledges_no_uncommitted_copy_after_a_gap(void)
+/* Server 0 has the interest stream O, and leads its mirror S. */
+static void open_with_mirror(void)
 {
     rig_open(&rig, 1, 3, "");
     rig.tag = "here";
@@ -138,6 +166,29 @@ static void a_mirror_acknowledges_no_uncommitted_copy_after_a_gap(void)
     rig_run(&rig, 5 * RIG_SECOND);
     NEED(rig_expect(&rig, 0, "o.a", "", "\"seq\":1}") &&
          rig_await(&rig, 0, API "STREAM.INFO.O", "", "\"messages\":0,"));
+}
+
+static void a_mirror_that_attaches_again_proposes_no_copy_twice(void)
+{
+    char reset[96] = API "CONSUMER.RESET.O.";
+    open_with_mirror();
+    NEED(rig_expect(&rig, 0, API "CONSUMER.NAMES.O", "", "JS_MIRROR_"));
+    NEED(sscanf(strstr(rig.reply, "JS_MIRROR_"), "%40[^\"]", reset + strlen(reset)) == 1);
+    disturb_followers(2 * RIG_SECOND, false);
+    for (int i = 0; i < 3; i++)
+        NEED(rig_expect(&rig, 0, "o.a", "", "\"seq\":"));
+    NEED(rig_expect(&rig, 0, reset, "", "reset_seq"));
+    rig_run(&rig, 2 * RIG_SECOND);
+    disturb_followers(0, false);
+    CU_ASSERT_TRUE(rig_await(&rig, 0, API "STREAM.INFO.O", "", "\"messages\":0,"));
+    CU_ASSERT_TRUE(rig_expect(&rig, 0, API "STREAM.INFO.S", "", "\"messages\":4,"));
+    rig_close(&rig);
+}
+
+/* A gap and one copy get committed, and a second copy does not. */
+static void a_mirror_acknowledges_no_uncommitted_copy_after_a_gap(void)
+{
+    open_with_mirror();
     disturb_followers(3 * RIG_SECOND / 2, false);
     for (int i = 0; i < 5; i++)
         NEED(rig_expect(&rig, 0, "o.b", "", "\"seq\":"));
@@ -159,6 +210,9 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_new_consumer_starts_by_what_the_stream_keeps),
     UNIT_TEST(a_reset_keeps_a_message_whose_removal_fails),
     UNIT_TEST(a_repeated_delete_waits_for_the_first),
+    UNIT_TEST(a_backup_has_no_write_that_fails),
+    UNIT_TEST(a_replicated_source_cuts_no_subject),
+    UNIT_TEST(a_mirror_that_attaches_again_proposes_no_copy_twice),
     UNIT_TEST(a_mirror_acknowledges_no_uncommitted_copy_after_a_gap),
 };
 UNIT_MAIN("Uncommitted writes", tests)

@@ -559,7 +559,12 @@ static void look_after(struct upstream *in, int64_t now)
     if (in->at > now)
         return;
     report_problem(in, now);
-    if (in->state == UPSTREAM_WAITING) {
+    const struct stream *stream = in->all->options.stream;
+    if (in->state == UPSTREAM_WAITING && upstream_is_mirror(in) &&
+        !stream_has_committed(stream, stream_proposal_mark(stream))) {
+        in->at =
+            now + SECOND / 10; /* It continues after its last sequence, and must propose no copy twice. */
+    } else if (in->state == UPSTREAM_WAITING) {
         stop(in);
         upstream_request_consumer(in, now);
     } else if (in->state == UPSTREAM_REQUESTING) {

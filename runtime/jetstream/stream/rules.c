@@ -45,9 +45,12 @@ enum verdict refuse_sequence(struct incoming *d, enum header said, uint64_t actu
     return VERDICT_REFUSED;
 }
 
-/* Refuses a message that a file store could not write, or could not read again. */
+/* Refuses a message that the Raft log or a file store could not write, or could not read again. */
 enum verdict rule_record_size(struct incoming *d)
 {
+    if (d->subject.len > STORE_SUBJECT_MAX ||
+        (is_replicated(d->s) && d->entry->message.subject.len > STORE_SUBJECT_MAX))
+        return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_TOO_LARGE));
     if (d->s->config.storage != STORE_FILE)
         return VERDICT_PASS;
     if (message_size(STORE_FILE, d->subject, d->hdr, d->data) > STORE_RECORD_MAX)

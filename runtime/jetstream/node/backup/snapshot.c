@@ -201,9 +201,14 @@ static bool write_more(struct js_snapshot *s)
     /* The check comes before the end mark is sent, so a failed backup cannot be restored. */
     const char *why =
         rc == STORE_TOO_MANY ? "the stream changes faster than its backup is read" : inconsistency(s);
-    if (rc == STORE_OK && why == NULL)
-        return passes_check(s);
-    if (rc == STORE_AGAIN && why == NULL) {
+    if (rc == STORE_OK && why == NULL) {
+        if (!passes_check(s))
+            return false;
+        if (!s->whole)
+            return true;
+        s->fetching = true; /* A failed write could still take back what the backup has. */
+        stream_when_durable(s->stream->engine, fetched, s, 0);
+    } else if (rc == STORE_AGAIN && why == NULL) {
         s->fetching = true;
         stream_when_ready(s->stream->engine, fetched, s);
     } else {
