@@ -157,6 +157,8 @@ static enum store_rc remove_settled(struct stream *s, uint64_t seq)
     enum store_rc rc = store_subject_at(s->store, seq, &subject);
     if (rc == STORE_OK && !schedule_may_be_needed(s, subject, seq) && !is_needed(s, seq, subject, true))
         rc = let_go(s, seq);
+    else if (rc == STORE_NOT_FOUND || rc == STORE_EOF) /* A failed write may bring the message back. */
+        note_release(&s->consumer_registry, seq, STORE_OK);
     return rc == STORE_NOT_FOUND || rc == STORE_EOF ? STORE_OK : rc;
 }
 

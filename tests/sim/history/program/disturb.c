@@ -3,6 +3,7 @@
  *    server   a number, "all", or the "leader" or a "follower" of the step's stream
  *    dice     selects the event's details, and the server to which the client connects next
  *    stay     the server stays down until the next event, or until something is created
+ *    overlap  a failing disk has another write under way when the next step begins (overlap.c)
  *    rekey    the servers start with a new key for this cipher
  *
  * The word "backup" has the stream backed up during the next step (backup.c).
@@ -134,7 +135,10 @@ void disturb_end(struct run *run, const char *uncertain)
 void disturb_begin_trouble(struct run *run)
 {
     run_remark(run, text_of("during %s", event_name(run->trouble.kind)));
-    apply(&run->subject, run->trouble);
+    if (run->overlaps)
+        overlap_begin(run);
+    else
+        apply(&run->subject, run->trouble);
 }
 
 static void apply_now(struct run *run, struct event e, struct impact impact, const struct json *options)
@@ -190,6 +194,7 @@ void disturb(struct run *run)
             run_sleep(run, DELIVERY_DURABLE);
         run->has_trouble = event_has(e.kind, EVENT_FAILS_REQUESTS);
         run->trouble = e;
+        run->overlaps = json_true_at(options, "overlap") && overlap_is_possible(w, s);
         if (!run->has_trouble)
             apply_now(run, e, impact, options);
     }

@@ -118,6 +118,18 @@ static void publish_atomic(struct batch *b, struct json *replies)
     }
 }
 
+/* An earlier write that has failed must end the batch, unless that write counted without an fsync. */
+static bool blames_trouble(const struct batch *b, const char *why)
+{
+    static const char *const causes[] = {"no space", "memory", "unavailable", "input/output"};
+    bool blames =
+        strstr(why, "earlier write") != NULL && (json_get(b->world->settings, "sync_interval") != NULL ||
+                                                 json_is_at(b->stream->info, "config.persist_mode", "async"));
+    for (size_t i = 0; i < COUNT(causes); i++)
+        blames |= strstr(why, causes[i]) != NULL;
+    return blames && b->world->run->has_trouble;
+}
+
 /* Only the final reply and the refusals that blame the trouble are kept, because the number of flow acks
  * depends on timing. */
 static void publish_fast(struct batch *b, struct json *replies)
@@ -133,10 +145,7 @@ static void publish_fast(struct batch *b, struct json *replies)
     }
     struct json *ack;
     while (json_get(ack = take_ack(b, inbox), "type") != NULL) {
-        const char *why = json_text_at(ack, "error.description");
-        if (b->world->run->has_trouble &&
-            (strstr(why, "no space") != NULL || strstr(why, "memory") != NULL ||
-             strstr(why, "unavailable") != NULL || strstr(why, "input/output") != NULL))
+        if (blames_trouble(b, json_text_at(ack, "error.description")))
             json_put(replies, NULL, ack);
         else
             json_free(ack);

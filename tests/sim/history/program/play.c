@@ -219,13 +219,14 @@ static void play_with_trouble(struct run *run)
     struct finding f;
     disturb_begin_trouble(run);
     struct json *found = perform(&run->subject);
-    world_sleep(&run->subject, AFTERMATH);
+    world_sleep(&run->subject, run->overlaps ? OVERLAP_LASTS : AFTERMATH);
     if (run->log != NULL && sim_alloc_has_failed())
         sim_alloc_print_failure();
     bool unconfirmed = strcmp(run->step.verb, "publish") == 0 &&
                        json_true_at(world_stream(&run->subject, run->step.target)->info, "config.no_ack");
     /* The error that ends a fast batch says nothing about its earlier messages. */
     unconfirmed |= strncmp(run->step.word, "fast", 4) == 0 && sim_error_of(found->first) != 0;
+    unconfirmed |= run->overlaps; /* The reply may show the other write. */
     if (!unconfirmed && !is_inconclusive(found)) {
         run->subject.site.fail_allocation(NULL, 0);
         check_replies(run, found);

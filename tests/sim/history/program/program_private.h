@@ -123,6 +123,7 @@ struct run {
     unsigned scope;    /* the set of streams that the step can change; only those are read after it */
     bool has_trouble;  /* `trouble` will be applied during the next step */
     struct event trouble;
+    bool overlaps; /* the trouble is a failing write of the stream S, which is under way during the step */
     struct byte_buf trace; /* a line for each played step, with its remarks; the last line has no end */
     size_t remarks_at;     /* where the remarks of the last line begin */
     FILE *log;
@@ -233,5 +234,14 @@ bool views_differ(const struct world *reference, const struct world *subject, st
 /* ---- exemptions.c ---- */
 /* Returns the name of the exemption for a finding at the end of the trace, or NULL. */
 const char *exemption_for(const char *target, const char *finding, const char *trace);
+
+/* ---- overlap.c ---- */
+
+#define OVERLAP_LASTS (100 * MS)
+
+/* Returns whether a failed fsync is sure to take back a write of the stream. */
+bool overlap_is_possible(const struct world *, const struct stream_view *);
+/* Starts a write that the trouble's dice select. Its fsync hangs for a moment, and then fails. */
+void overlap_begin(struct run *);
 
 #endif

@@ -1,0 +1,50 @@
+/* Lets a step act on the state of a write that then fails. The reference never gets that write. */
+#include "sim/history/program/program_private.h"
+
+#include "sim/sim_disk.h"
+
+#include <errno.h>
+
+#define FSYNC_HANGS (50 * MS)
+
+static void heal(void *server)
+{
+    sim_disk_heal(sim_server_disk(server));
+}
+
+static void resume(void *server)
+{
+    sim_server_stall(server, SIM_STALL_NONE);
+    (void)sched_after(sim_server_sched(server), 10 * MS, heal, server);
+}
+
+bool overlap_is_possible(const struct world *w, const struct stream_view *s)
+{
+    return w->site.count == 1 && json_get(w->settings, "sync_interval") == NULL &&
+           json_is_at(s->info, "config.storage", "file") &&
+           !json_is_at(s->info, "config.persist_mode", "async");
+}
+
+void overlap_begin(struct run *run)
+{
+    struct world *w = &run->subject;
+    struct sim_server *server = w->servers[0];
+    struct sim_conn *conn = world_conn(w);
+    const struct stream_view *s = world_stream(w, "S");
+    unsigned dice = run->trouble.dice;
+    sim_server_stall(server, SIM_STALL_JOBS);
+    sim_disk_fail(sim_server_disk(server), (struct sim_disk_rule){.ops = SIM_OP(SIM_SYNC), .error = -EIO});
+    /* A tier repeats the write of its manifest, so the removal of a remote message succeeds later. */
+    if (dice % 3 == 0 || s->count == 0 || strstr(json_show(s->info), "midge_tier") != NULL)
+        sim_conn_publish(conn, text_of("s.%c.%c", "abc"[dice / 3 % 3], "xy"[dice % 2]), "nobody", "",
+                         SLICE_LIT("lost"));
+    else if (dice % 3 == 1)
+        sim_conn_publish(conn, "$JS.API.STREAM.PURGE.S", "nobody", "",
+                         slice_str(dice % 2 == 0 ? "{}" : "{\"keep\":1}"));
+    else
+        sim_conn_publish(conn, "$JS.API.STREAM.MSG.DELETE.S", "nobody", "",
+                         slice_str(text_of("{\"seq\":%llu,\"no_erase\":true}",
+                                           (unsigned long long)s->messages[dice / 3 % s->count].seq)));
+    world_sleep(w, 20 * MS);
+    (void)sched_after(sim_server_sched(server), FSYNC_HANGS, resume, server);
+}
