@@ -604,7 +604,8 @@ void stream_turn(struct stream *s, int64_t now)
     reply_send_due(s);
     registry_notify(s, now);
     maintain(s, now);
-    review_hidden(s);
+    if (!s->rewound) /* Otherwise the store may still end in the durable part of a failed batch. */
+        review_hidden(s);
     s->in_turn = false;
     int64_t due = sooner(sooner(s->atomic_at, s->fast_at), sooner(s->maintain_at, next_by_wall_clock(s)));
     if (s->wake_requested != STREAM_NOW) /* Otherwise this turn has requested the next one. */

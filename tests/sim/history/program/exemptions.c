@@ -82,6 +82,9 @@ static const struct exemption exemptions[] = {
     {"partly-done", ALLOWED, DIFFERS,
      "^(publish . (pipelined|fast)|publish . each .*},\\{|fetch|ack.*('count'|TERM)|api.*(PURGE|REDRIVE|RELEASE)).*inconclusive",
      {NULL}},
+    /* An ack of all messages passes over one whose removal then fails. That one is delivered again. */
+    {"partly-done", ALLOWED, "^..C. state: /(ack_floor|num_)", "^ack <C> .*failing_disk.*it has changed <C>",
+     {"'overlap':true.*\nack ", "'ack_policy':'all'"}},
     /* A crash can keep a new deliver subject, and lose the early end of the ack waits that follows it. */
     {"partly-done", ALLOWED, "^..C. state: /(ack_floor|num_)",
      "^edit <C> .*deliver_subject.*" CRASH ".*inconclusive.*it has changed <C>", {"<C> .*max_deliver"}},
@@ -179,7 +182,7 @@ static const struct exemption exemptions[] = {
     {"late-progress-report", ALLOWED, "^..C. reply: ", "^fetch.*\\[reference redelivers]", {"^tick",
      "^ack <C> \\+WPI|^edit <C> .*'ack_wait'", EVENT}},
     /* The hop of a trace is a header, which counts against max_bytes. */
-    {"trace-hop-takes-room", ALLOWED, "^. state: /message", "^(publish|update)",
+    {"trace-hop-takes-room", ALLOWED, "^. state: /message", "^(publish|update|tick)",
      {CLUSTER, "Nats-Trace-Dest", "<S> .*'max_bytes':[1-9]"}},
     /* The ID of a redriven message ends with a nonce, without leading zeros. */
     {"redrive-id-varies-in-length", ALLOWED, "^S state: /message", "^(publish|update) S .*\\[same last sequence]",
