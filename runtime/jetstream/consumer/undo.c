@@ -206,6 +206,7 @@ void undo_removals(struct consumer *c, int64_t now)
     if (!any)
         return;
     expect_all(c, now);
+    requeue_early(c);
     c->unchecked_from = 1; /* A tier may not have known whether a message is gone. */
     set_timer(c, TIMER_FLOOR, now);
 }

@@ -83,11 +83,22 @@ static const struct exemption exemptions[] = {
      "^(publish . (pipelined|fast)|publish . each .*},\\{|fetch|ack.*('count'|TERM)|api.*(PURGE|REDRIVE|RELEASE)).*inconclusive",
      {NULL}},
     /* An ack of all messages passes over one whose removal then fails. That one is delivered again. */
-    {"partly-done", ALLOWED, "^..C. state: /(ack_floor|num_)", "^ack <C> .*failing_disk.*it has changed <C>",
-     {"'overlap':true.*\nack ", "'ack_policy':'all'"}},
+    {"partly-done", ALLOWED, "^..C. state: /(ack_floor|num_)", "^ack <C> .*overlaps.*it has changed <C>",
+     {"'ack_policy':'all'"}},
+    {"partly-done", ALLOWED, "^S lost: ", "\\[overlaps a purge]", {NULL}},
+    /* The floor is derived again from the pending messages that come back. */
+    {"floor-after-a-failed-removal", ALLOWED, " state: /ack_floor/consumer_seq|^S state: ",
+     "overlaps.*it has changed S.C", {"^consumer S.*'ack_policy':'all'"}},
+    {"floor-after-a-failed-removal", ALLOWED, "^..C. state: /num_pending", "^api <C> CONSUMER.RESET.*overlaps",
+     {"^edit <C> .*filter_subject"}},
+    /* A start does not know that a client has created a sourcing consumer. */
+    {"restart-uncounts-sourcing-consumers", DEFECT, "^..C. reply: .*, not [^}]*10026", "^consumer",
+     {"^consumer <S>.*'sourcing':true(.|\n)*event "}},
     /* A crash can keep a new deliver subject, and lose the early end of the ack waits that follows it. */
     {"partly-done", ALLOWED, "^..C. state: /(ack_floor|num_)",
      "^edit <C> .*deliver_subject.*" CRASH ".*inconclusive.*it has changed <C>", {"<C> .*max_deliver"}},
+    {"partly-done", ALLOWED, "^..C. reply: ", "^fetch <C>.*\\[reference redelivers]",
+     {"^edit <C> .*deliver_subject.*during (kill|power_cut).*inconclusive.*it has changed <C>"}},
     /* A message above max_bytes evicts all others, which a crash can prevent after it has used its sequence. */
     {"partly-done", ALLOWED, "^. state: /message", "'size'.*" CRASH ".*inconclusive.*removed a new.*subject has more",
      {"<S> .*'max_bytes':1500"}},

@@ -35,7 +35,8 @@ void overlap_begin(struct run *run)
     sim_server_stall(server, SIM_STALL_JOBS);
     sim_disk_fail(sim_server_disk(server), (struct sim_disk_rule){.ops = SIM_OP(SIM_SYNC), .error = -EIO});
     /* A tier repeats the write of its manifest, so the removal of a remote message succeeds later. */
-    if (dice % 3 == 0 || s->count == 0 || strstr(json_show(s->info), "midge_tier") != NULL)
+    bool publishes = dice % 3 == 0 || s->count == 0 || strstr(json_show(s->info), "midge_tier") != NULL;
+    if (publishes)
         sim_conn_publish(conn, text_of("s.%c.%c", "abc"[dice / 3 % 3], "xy"[dice % 2]), "nobody", "",
                          SLICE_LIT("lost"));
     else if (dice % 3 == 1)
@@ -45,6 +46,9 @@ void overlap_begin(struct run *run)
         sim_conn_publish(conn, "$JS.API.STREAM.MSG.DELETE.S", "nobody", "",
                          slice_str(text_of("{\"seq\":%llu,\"no_erase\":true}",
                                            (unsigned long long)s->messages[dice / 3 % s->count].seq)));
+    run_remark(run, publishes       ? "overlaps a publish"
+                    : dice % 3 == 1 ? "overlaps a purge"
+                                    : "overlaps a delete");
     world_sleep(w, 20 * MS);
     (void)sched_after(sim_server_sched(server), FSYNC_HANGS, resume, server);
 }
