@@ -136,6 +136,11 @@ static bool is_no_schedule(const struct incoming *d, slice subject)
         on = inflight_find(&d->s->inflight, subject);
     if (on != NULL)
         return !on->schedule;
+    struct store_msg last;
+    slice pattern;
+    if (d->s->schedules_scan &&
+        store_load_last(d->s->store, subject, &last) == STORE_OK) /* The table lags. */
+        return !codec_headers_get(last.hdr, header_name(HEADER_SCHEDULE), &pattern) || pattern.len == 0;
     return store_subject_state(d->s->store, subject, &st) == STORE_OK && st.msgs > 0 &&
            (d->s->schedules == NULL || !schedule_table_find(d->s->schedules, subject, &seq, &next));
 }

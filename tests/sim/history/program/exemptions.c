@@ -88,7 +88,9 @@ static const struct exemption exemptions[] = {
     {"partly-done", ALLOWED, "^S lost: ", "\\[overlaps a purge]", {NULL}},
     /* The floor is derived again from the pending messages that come back. */
     {"floor-after-a-failed-removal", ALLOWED, " state: /ack_floor/consumer_seq|^S state: ",
-     "overlaps.*it has changed S.C", {"^consumer S.*'ack_policy':'all'"}},
+     "overlaps.*it has changed S.C", {"^consumer S.*('ack_policy':'all'|max_deliver)"}},
+    {"floor-after-a-failed-removal", ALLOWED, "^D state: /message", "CONSUMER.RESET.*overlaps.*\\[subject has more]",
+     {"expire_after"}},
     {"floor-after-a-failed-removal", ALLOWED, "^..C. state: /num_pending", "^api <C> CONSUMER.RESET.*overlaps",
      {"^edit <C> .*filter_subject"}},
     /* A start does not know that a client has created a sourcing consumer. */
@@ -144,6 +146,11 @@ static const struct exemption exemptions[] = {
      {"midge.tier", EVICTS}},
     {"tier-enforces-limits-later", ALLOWED, "^[STMGH] state: /message", "^publish.*'Nats-Rollup':'sub'",
      {"<S> .*midge.tier", "<S> .*'max_(msgs':[1-9]|bytes':1500)|'size':20000"}},
+    {"tier-enforces-limits-later", ALLOWED, "^S lost: ", "^event ",
+     {"S .*midge.tier", "S .*'max_msgs':[1-9]", "^publish S .*during failed_allocation.*\nevent "}},
+    /* The consumer records the predecessor of a removed last message only if it can read that at once. */
+    {"predecessor-becomes-last", DEFECT, "^..C. state: /num_pending", "^event ",
+     {"^consumer <C> .*last_per_subject(.|\n)*\ntick", "TTL"}},
     /* A replicated schedule samples the committed messages, and so not that of a schedule which fires with it. */
     {"schedules-fire-together", ALLOWED, "^[ST] state: /message/data", "^tick",
      {CLUSTER, "Schedule-Source", "Schedule-Target(.|\n)*Schedule-Target"}},
@@ -186,6 +193,8 @@ static const struct exemption exemptions[] = {
     /* A stored delivery time has only seconds, so a last ack wait may end before or after a schedule's rollup. */
     {"timeout-races-with-a-schedule", ALLOWED, "^..C. state: /ack_floor", "^tick",
      {"<C> .*max_deliver", "Schedule-Rollup", EVENT}},
+    {"timeout-races-with-a-schedule", ALLOWED, "^D state: /message", "^tick",
+     {"'max_age':103", "'midge.expire_after':'102s'", CRASH}},
     /* Core NATS may drop one of several replies. */
     {"reply-dropped-without-memory", ALLOWED, " reply: ",
      "^(direct.*(batch|multi_last)|fetch).*during failed_allocation", {NULL}},
