@@ -277,6 +277,8 @@ void retention_sweep(struct stream *s, uint64_t from)
     store_state(s->store, &st);
     m->sweep_from = m->sweep_from == 0 || from < m->sweep_from ? from : m->sweep_from;
     m->sweep_to = st.last;
+    if (s->config.retention == RETENTION_INTEREST) /* A failed write may bring back what it does not see. */
+        note_release(m, from, STORE_OK);
     stream_wake(s, STREAM_NOW);
 }
 

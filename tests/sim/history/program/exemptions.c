@@ -87,7 +87,7 @@ static const struct exemption exemptions[] = {
      {"'ack_policy':'all'"}},
     {"partly-done", ALLOWED, "^S lost: ", "\\[overlaps a purge]", {NULL}},
     /* The floor is derived again from the pending messages that come back. */
-    {"floor-after-a-failed-removal", ALLOWED, " state: /ack_floor/consumer_seq|^S state: ",
+    {"floor-after-a-failed-removal", ALLOWED, " state: /ack_floor/consumer_seq|^S state: /message is null",
      "overlaps.*it has changed S.C", {"^consumer S.*('ack_policy':'all'|max_deliver)"}},
     {"floor-after-a-failed-removal", ALLOWED, "^D state: /message", "CONSUMER.RESET.*overlaps.*\\[subject has more]",
      {"expire_after"}},
@@ -109,7 +109,7 @@ static const struct exemption exemptions[] = {
     {"partly-done", ALLOWED, "^. reply: /[0-9]+/(seq|duplicate)", "Msg-Id",
      {"^publish <S> pipelined .*Msg-Id.*inconclusive.*<S> removed a new message"}},
     /* As in the Go server, a copy that ends sends one request to delete its consumer, which can be lost. */
-    {"delete-of-a-consumer-is-lost", ALLOWED, "^. state: /(message|state)", "",
+    {"delete-of-a-consumer-is-lost", ALLOWED, "^. (state: /(message|state)|reply: /0/offset)", "",
      {"^(delete [MGH]|update M .*'mirror':null).*during", "'(interest|workqueue)'"}},
     /* An interest origin drops the backlog of a deleted copy, which races with a new copy of that name. */
     {"new-copy-races-with-the-drop", ALLOWED, "^[SM] state: /message", "^event M recreate",
