@@ -110,7 +110,8 @@ static void send_hello(struct js_cluster *c, bool wants_reply)
     memcpy(body + AT_LEADER, &s.leader, sizeof s.leader);
     raft_id cluster = js_peer_id(c->options.cluster);
     memcpy(body + AT_CLUSTER, &cluster, sizeof cluster);
-    put_u64(body + AT_TERM, s.term);
+    /* A member that has lost its disk may follow a deposed leader, so it is no witness for rule 10. */
+    put_u64(body + AT_TERM, s.forgot && s.leader != c->self ? UINT64_MAX : s.term);
     size_t members = is_founded(c) ? s.peers.count : 0;
     put_u64(body + AT_MEMBER_COUNT, members);
     for (size_t i = 0; i < members; i++)
