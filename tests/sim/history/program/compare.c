@@ -11,7 +11,7 @@ static const char *const uncompared[] = {
     "*/cluster", "*/alternates", "*/config/num_replicas", "*/config/placement", "*/config/compression",
     /* Times, and sizes that include the text of a time. ledger.c checks that a timestamp never changes. */
     "*/ts", "*/created", "*_ts", "*/last_active", "*/pause_remaining", "*/opt_start_time", "*Time*", "*/state/bytes",
-    "*/Nats-Pending-Bytes", "*/Nats-Schedule-Next",
+    "*/Nats-Pending-Bytes", "*Nats-Schedule-Next",
     /* Random identifiers. */
     "*/Nats-Pin-Id", "*/_nats.*",
     /* Tells a source that its origin was restored, which is its purpose. */
