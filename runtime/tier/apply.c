@@ -283,8 +283,10 @@ static enum store_rc apply_numbered(struct tier *t, struct tier_record record, s
     struct byte_reader fields = record.fields;
     if (kind == TIER_ADOPT && !t->options.take_facts(t->options.hooks.ctx, tier_record_facts(&fields)))
         rc = STORE_NO_MEMORY;
+    /* Later removals no longer reach retired segments, from which a start would get those messages back. */
+    enum save_urgency urgency = kind == TIER_RETIRE && !t->view.replicated ? SAVE_REMOVAL : SAVE_SOON;
     if (rc == STORE_OK)
-        rc = kind == TIER_RECALL ? apply_recall(t, record) : apply_to_manifest(t, record, bytes, SAVE_SOON);
+        rc = kind == TIER_RECALL ? apply_recall(t, record) : apply_to_manifest(t, record, bytes, urgency);
     if (rc == STORE_OK && (kind == TIER_ADOPT || (kind == TIER_EVICT && t->incomplete > 0)))
         rc = finish_evictions(t);
     if (t->manifest.version == before) /* Otherwise the record counts, even if it could not be saved yet. */

@@ -71,8 +71,8 @@ static void confirm(struct tier *t)
 /* Without its object, a stale segment would never learn that removals have taken all its messages. */
 static bool is_empty(struct tier *t, const struct tier_segment *s)
 {
-    return s->msgs == 0 ||
-           (s->lost && s->first > max_u64(t->manifest.evicted, t->incomplete) && !tier_can_repair(t, s));
+    return s->msgs == 0 || (s->lost && s->first > t->manifest.evicted &&
+                            (s->stale || s->first > t->incomplete) && !tier_can_repair(t, s));
 }
 
 /* Drops the empty segments from a position on. */
@@ -140,6 +140,10 @@ static void evict(struct tier *t, size_t end)
     uint64_t through = 0;
     for (; i < end; i++) {
         const struct tier_segment *s = m->segments[i];
+        if (s->stale && s->first <= t->incomplete && is_empty(t, s)) {
+            drop_from(t, i);
+            return;
+        }
         if ((s->stale && s->first > t->incomplete) || tier_can_repair(t, s))
             break;
         through = s->last;
