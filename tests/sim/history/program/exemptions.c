@@ -59,6 +59,8 @@ static const struct exemption exemptions[] = {
      {"<S> .*'discard':'new'"}},
     {"removed-before-it-is-copied", ALLOWED, "^S state: /message", "^update S .*'interest'",
      {"^(stream|update) [MG] .*'discard':'new'"}},
+    {"removed-before-it-is-copied", ALLOWED, "^[ST] lost: ", "^update <S> .*'interest'",
+     {COPIED ".*'discard':'new'"}},
     /* The messages of two origins have no order among each other. */
     {"two-origins-interleave", ALLOWED, "^[GHR] state: /message", TWO_AT_ONCE ".*\\[same last sequence]", {"^stream T"}},
     {"two-origins-interleave", ALLOWED, "^[GHR] state: /message", TWO_AT_ONCE,
