@@ -665,8 +665,10 @@ void consumer_store_shift_times(struct consumer_store *c, int64_t step)
     for (struct seqmap_entry *e = seqmap_after(pending, 0); e != NULL; e = seqmap_after(pending, e->key))
         e->b = consumer_is_mark(e->b) ? e->b : wrap_add(e->b, step);
     c->state.written_at = 0;
-    if (pending->count > 0)
-        note_all(c);
+    if (pending->count == 0)
+        return;
+    note_all(c);
+    c->sync_mark = c->written; /* Only a checkpoint records the clock to which these times belong. */
 }
 
 enum store_rc consumer_store_update(struct consumer_store *c, struct consumer_state *s, bool force,
