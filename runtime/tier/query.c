@@ -53,8 +53,8 @@ void tier_state(struct store *s, struct store_state *st)
     st->first_ts = (*oldest)->oldest_ts;
     st->msgs += m->remote_msgs + lacking;
     st->msgs = min_u64(st->msgs, st->last - st->first + 1); /* A stale count is too high. */
-    st->bytes +=
-        m->remote_bytes; /* The quota starts from these, and the eviction reports the lacking ones. */
+    /* The eviction reports the lacking bytes later, so the quota would count them twice. */
+    st->bytes += m->remote_bytes;
     st->num_subjects += m->remote_subjects - t->shared_subjects;
     st->num_deleted = st->last - st->first + 1 - st->msgs;
 }

@@ -47,8 +47,8 @@ static void end(struct link *l)
     bool refused = l->reason != NULL && strcmp(l->reason, "Parse Error") == 0;
     if (l->dial != NULL && !refused && (may_have_crossed(r) || (r->registered && !route_explicit(r))))
         l->dial->hold = -l->dial->kind->wait;
-    /* The peer may restart and forget the others. If this dial then precedes its own, nobody else announces
-     * it. */
+    /* A restarted peer knows only its configured routes. If our dial precedes its own, we must gossip it to
+     * the other servers. */
     if (l->dial != NULL && r->registered && !route_explicit(r))
         server_of(l->dial)->gossip = GOSSIP_OVERRIDE;
     if (r->registered)

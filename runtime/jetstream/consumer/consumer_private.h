@@ -597,8 +597,9 @@ void advise_pin(struct consumer *, slice group, const char *reason, int64_t now)
 void undo_note(struct consumer *, uint64_t seq);
 /* Records the consumer's position before it can pass undelivered messages that have left the stream. */
 void undo_note_position(struct consumer *);
-/* Records that the consumer starts at `at`, or as configured for 0, by what the store holds now. A reset to
- * the floor `resumes`, and still owes the messages whose removals are not durable. */
+/* Records where the consumer restarts if a write that is not durable now fails: at `at`, or for 0 by its
+ * deliver policy. `resumes` marks a reset to the ack floor, which also goes back to messages whose removals
+ * fail. */
 void undo_note_start(struct consumer *, uint64_t at, bool resumes);
 /* Frees the records of removals that are durable. */
 void undo_trim(struct consumer *);

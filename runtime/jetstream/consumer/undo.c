@@ -106,7 +106,7 @@ void undo_note_start(struct consumer *c, uint64_t at, bool resumes)
     c->undo_start.next = at;
 }
 
-/* Returns the right start if the consumer's has rested on writes that are rolled back, or else 0. */
+/* Returns where to restart if the consumer was created or reset during a write that has failed, or else 0. */
 static uint64_t corrected_start(struct consumer *c)
 {
     bool is_void = c->stream->lost_from > 0 && c->undo_start.mark >= c->stream->lost_from;

@@ -25,7 +25,8 @@
  * they are rivals.
  *  10. A quorum has reached the term of every entry. So a server is also kept out if at its start a quorum
  * has a leader in an earlier term: its store has run elsewhere, as a clone or in another installation. So is
- * a clone of a running member.
+ * a clone of a running member. A follower that has lost its Raft state states the highest term, so that it
+ * does not count here.
  *  11. A log without an ID may be any installation's. A server discards it before it joins, if a member with
  * an ID has last seen that server on another volume.
  *  12. All members can found a group on empty volumes. So a member with an ID *recalls* a server that it has

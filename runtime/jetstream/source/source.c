@@ -562,8 +562,9 @@ static void look_after(struct upstream *in, int64_t now)
     const struct stream *stream = in->all->options.stream;
     if (in->state == UPSTREAM_WAITING && upstream_is_mirror(in) &&
         !stream_has_committed(stream, stream_proposal_mark(stream))) {
-        in->at =
-            now + SECOND / 10; /* It continues after its last sequence, and must propose no copy twice. */
+        /* A mirror attaches after its last stored sequence, so it would propose its copies in flight again.
+         */
+        in->at = now + SECOND / 10;
     } else if (in->state == UPSTREAM_WAITING) {
         stop(in);
         upstream_request_consumer(in, now);

@@ -138,7 +138,8 @@ struct upstream {
     bool warned_of_dead_letters;
     struct js_failure error;
 
-    /* A flow control reply that waits until sequence `safe` is visible. */
+    /* A flow control reply that waits until sequence `safe` is visible, and the stream_proposal_mark
+     * `proposals` is committed. */
     struct codec_out flow_reply;
     uint64_t flow_delivery, flow_seq, safe, proposals;
     struct codec_out stalled; /* the reply subject that heartbeats report as stalled */
