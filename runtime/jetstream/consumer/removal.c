@@ -175,8 +175,9 @@ void check_refiltered(struct consumer *c, int64_t now)
     c->removals_seen = st.last - st.msgs;
 }
 
-/* After a bulk removal: moves the consumer to `next`, below which nothing is left to deliver. */
-static void skip_removed(struct consumer *c, uint64_t next, int64_t now)
+/* After a bulk removal: moves the consumer to `next`, below which nothing is left to deliver. Unless
+ * `purged`, a failed write may have removed nothing, and must not move the floor at which a reset starts. */
+static void skip_removed(struct consumer *c, uint64_t next, bool purged, int64_t now)
 {
     follow_epochs(c, now);
     uint64_t first = store_trusted_first(c->stream->store);
@@ -188,7 +189,8 @@ static void skip_removed(struct consumer *c, uint64_t next, int64_t now)
     next = !has_jobs && stored_cursor(c) > next ? stored_cursor(c) : next;
     if (state_of(c)->delivered.stream < next - 1)
         (void)decide(c, &(struct consumer_entry){.kind = CONSUMER_ENTRY_SKIPPED, .stream = next}, now);
-    consumer_store_raise_floor(c->store);
+    if (purged || state_of(c)->pending.count == 0 || state_of(c)->floor.stream + 1 < first)
+        consumer_store_raise_floor(c->store);
     flush_soon(c, now);
     if (in_lasts(c))
         lasts_check(c);
@@ -238,7 +240,7 @@ void consumer_purged_listed(struct consumer *c, slice filter, uint64_t first, ui
     if (overlap == OVERLAP_NONE || first > last)
         return;
     bool subtracted = subtract_listed(c, list);
-    skip_removed(c, overlap == OVERLAP_ALL && first <= c->next ? last + 1 : 0, now);
+    skip_removed(c, overlap == OVERLAP_ALL && first <= c->next ? last + 1 : 0, true, now);
     if (subtracted)
         make_ready(c);
     else
@@ -255,7 +257,7 @@ void consumer_removed_unknown(struct consumer *c, int64_t now)
     if (c->stream->evicted)
         warn_of_overtaking(c, now);
     forget_missing(c, 1, UINT64_MAX, SLICE_EMPTY, now);
-    skip_removed(c, 0, now);
+    skip_removed(c, 0, false, now);
     count_restart(c);
 }
 

@@ -93,7 +93,7 @@ static bool is_needed(struct stream *s, uint64_t seq, slice subject, bool consum
     if (s->config.retention == RETENTION_WORKQUEUE && !n.matched_worker &&
         s->consumer_registry.unopened[0] != '\0')
         return true;
-    n.unproven |= consumed && !n.matched && s->config.retention == RETENTION_WORKQUEUE;
+    n.unproven |= consumed && !n.matched_worker && s->config.retention == RETENTION_WORKQUEUE;
     if (n.unproven && !is_replicated(s)) /* retention_retry repeats this removal after a failed write. */
         buf_u64(&s->consumer_registry.unproven, seq);
     if (s->config.retention == RETENTION_WORKQUEUE)
@@ -159,6 +159,8 @@ static enum store_rc remove_settled(struct stream *s, uint64_t seq)
         rc = let_go(s, seq);
     else if (rc == STORE_NOT_FOUND || rc == STORE_EOF) /* A failed write may bring the message back. */
         note_release(&s->consumer_registry, seq, STORE_OK);
+    if (rc == STORE_NOT_FOUND && s->config.retention == RETENTION_WORKQUEUE && !is_replicated(s))
+        buf_u64(&s->consumer_registry.unproven, seq);
     return rc == STORE_NOT_FOUND || rc == STORE_EOF ? STORE_OK : rc;
 }
 
