@@ -155,6 +155,8 @@ static void explain_absence(struct world *w, const struct stream_view *s, struct
     bool explained = m->shown == NULL; /* it was neither acknowledged nor served */
     for (size_t i = 0; i < COUNT(causes) && !explained; i++)
         explained = causes[i](&a);
+    if (!explained && m->seq < w->run->purged_below)
+        run_remark(w->run, "within the purge");
     if (!explained)
         report(w, s, "lost", m);
     if (json_get(m->shown, "Nats-Msg-Id") != NULL)

@@ -36,6 +36,7 @@ void overlap_begin(struct run *run)
     sim_disk_fail(sim_server_disk(server), (struct sim_disk_rule){.ops = SIM_OP(SIM_SYNC), .error = -EIO});
     /* A tier repeats the write of its manifest, so the removal of a remote message succeeds later. */
     bool publishes = dice % 3 == 0 || s->count == 0 || strstr(json_show(s->info), "midge_tier") != NULL;
+    run->purged_below = !publishes && dice % 3 == 1 ? s->messages[s->count - 1].seq + (dice % 2 == 0) : 0;
     if (publishes)
         sim_conn_publish(conn, text_of("s.%c.%c", "abc"[dice / 3 % 3], "xy"[dice % 2]), "nobody", "",
                          SLICE_LIT("lost"));

@@ -109,6 +109,7 @@ static bool await_agreement(struct run *run, struct finding *f)
         run_sleep(run, pause);
         /* Work that only the subject has not done is a finding, unless a trouble has made it start again. */
         bool at_rest = await_rest(&run->subject, &ready) == AT_REST || !run->has_trouble;
+        int64_t read_at = world_now(&run->subject); /* The wait for the reference can outdate this view. */
         if (run->comparing)
             at_rest &= await_rest(&run->reference, &ready) == AT_REST;
         note_overrun(run, ready);
@@ -119,7 +120,7 @@ static bool await_agreement(struct run *run, struct finding *f)
         if (progress_of(run) != progress &&
             strstr(text_append(&run->trace, "%s", ""), "\"discard\":\"new") != NULL)
             stored_at = now;
-        if (now - ready > (at_rest ? DIFFERENCE_TIMEOUT : ATTACH_TIMEOUT) &&
+        if (read_at - ready > (at_rest ? DIFFERENCE_TIMEOUT : ATTACH_TIMEOUT) &&
             now - stored_at > DIFFERENCE_TIMEOUT)
             return false;
     }

@@ -124,6 +124,7 @@ struct run {
     bool has_trouble;  /* `trouble` will be applied during the next step */
     struct event trouble;
     bool overlaps; /* the trouble is a failing write of the stream S, which is under way during the step */
+    uint64_t purged_below; /* if that write is a purge, the first sequence that it would keep */
     struct byte_buf trace; /* a line for each played step, with its remarks; the last line has no end */
     size_t remarks_at;     /* where the remarks of the last line begin */
     FILE *log;
