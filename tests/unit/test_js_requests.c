@@ -1,6 +1,7 @@
 /* API requests that are large, or that depend on who sends them. */
 #include "js_world.h"
 
+#include "jetstream/catalog/restored_consumer.h"
 #include "jetstream/config/overlap.h"
 
 #include <midge/subject.h>
@@ -165,11 +166,57 @@ static void test_direct_consumers_of_clients_count(void)
     world_close(&w);
 }
 
+static void test_a_sourcing_consumer_counts_after_an_update(void)
+{
+#define SOURCING(action, more)                    \
+    "{\"stream_name\":\"S\",\"action\":\"" action \
+    "\",\"config\":{\"durable_name\":\"a\",\"sourcing\":true" more "}}"
+    static const char *const requests[] = {SOURCING("create", ""), SOURCING("create", ""),
+                                           SOURCING("update", ",\"metadata\":{\"_nats.counted\":\"\"}")};
+    struct js_world w;
+    world_open(&w);
+    ask_as(&w, CLIENT, "$JS.API.STREAM.CREATE.S", "{\"name\":\"S\",\"max_consumers\":1}");
+    CU_ASSERT_PTR_NULL(strstr(ask_as(&w, SERVER, CREATE, DIRECT "\"b\",\"sourcing\":true}}"), "error"));
+    for (size_t i = 0; i < sizeof requests / sizeof requests[0]; i++) {
+        CU_ASSERT_PTR_NOT_NULL(
+            strstr(ask_as(&w, CLIENT, CREATE ".a", requests[i]), "\"_nats.counted\":\"true\""));
+        CU_ASSERT_PTR_NOT_NULL(
+            strstr(ask_as(&w, CLIENT, CREATE, "{\"stream_name\":\"S\",\"config\":{}}"), "10026"));
+    }
+    world_close(&w);
+}
+
+static void test_a_hardened_restore_counts_sourcing_consumers(void)
+{
+    for (int hardened = 0; hardened < 2; hardened++) {
+        struct js_world w;
+        unsigned restored = 0;
+        world_open(&w);
+        ask_as(&w, CLIENT, "$JS.API.STREAM.CREATE.S", "{\"name\":\"S\"}");
+        js_meta_limit(w.meta,
+                      &(struct js_server_limits){.default_max_consumers = 2, .limit_consumers = hardened},
+                      INT32_MAX, INT32_MAX);
+        struct meta_stream *s = meta_stream(meta_account(w.meta, SLICE_LIT("A")), SLICE_LIT("S"));
+        for (const char *name = "abc"; *name != '\0'; name++) {
+            struct consumer_config config;
+            struct js_failure f = {0};
+            CU_ASSERT_FATAL(consumer_config_copy(
+                &config, &(struct consumer_config){.durable_name = slice_str(name), .sourcing = true}));
+            restored += meta_consumer_restore(s, slice_str(name), &config, w.now, &f) != NULL;
+            consumer_config_free(&config);
+        }
+        CU_ASSERT_EQUAL(restored, hardened ? 2 : 3);
+        world_close(&w);
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(test_overlap_index_agrees_with_comparing_each),
     UNIT_TEST(test_overlap_check_grows_linearly),
     UNIT_TEST(test_long_lists),
     UNIT_TEST(test_advisories_have_no_jwt),
     UNIT_TEST(test_direct_consumers_of_clients_count),
+    UNIT_TEST(test_a_sourcing_consumer_counts_after_an_update),
+    UNIT_TEST(test_a_hardened_restore_counts_sourcing_consumers),
 };
 UNIT_MAIN("js_requests", tests)

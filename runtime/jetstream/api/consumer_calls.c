@@ -194,13 +194,20 @@ static enum meta_verdict decide(struct js_call *call, struct meta_stream *s, con
     if (*c != NULL)
         keep_start(&config, &(*c)->config);
     struct consumer_config own;
-    struct codec_json_pair *pinned = NULL, *merged = NULL;
+    struct codec_json_pair *pinned = NULL, *merged = NULL, *marked = NULL;
+    bool counted = (config.direct || config.sourcing) &&
+                   (*c != NULL ? meta_consumer_is_counted(*c)
+                               : js_requester_is_client(call->r.client, meta_charges_leaf_nodes(s)));
+    if (counted)
+        marked = js_metadata_mark_counted(&config.metadata);
     /* A repeated create must match, although the stream's settings may have changed since the first one. */
     const struct stream_config defaults = {
         .metadata = *c != NULL && b->action == ACTION_CREATE ? (*c)->config.metadata : s->config.metadata};
     bool copied =
+        (!counted || marked != NULL) &&
         (*c == NULL || js_metadata_keep_pinned(&config.metadata, &(*c)->config.metadata, &pinned)) &&
         consumer_settings_inherit(&config, &defaults, &merged) && consumer_config_copy(&own, &config);
+    free(marked);
     free(pinned);
     free(merged);
     if (!copied) {
@@ -213,13 +220,7 @@ static enum meta_verdict decide(struct js_call *call, struct meta_stream *s, con
         call->old_consumer = own;
     else
         consumer_config_free(&own);
-    if (v != META_CREATED || meta_consumer_is_public(*c) ||
-        !js_requester_is_client(call->r.client, meta_charges_leaf_nodes(s)) ||
-        meta_consumer_charge_client(*c, &call->failure))
-        return v;
-    meta_consumer_drop(*c);
-    *c = NULL;
-    return META_REFUSED;
+    return v;
 }
 
 /* In a cluster those that fill other streams are made by the leader of the stream, for himself; unless

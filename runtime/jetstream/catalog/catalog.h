@@ -85,7 +85,6 @@ struct meta_consumer {
     uint64_t serial;
     uint64_t revision;
     char *offline;
-    bool of_client; /* see meta_consumer_charge_client */
 };
 
 /* Creates an empty catalog. Returns NULL on allocation failure. */
@@ -180,10 +179,9 @@ struct meta_consumer *meta_consumer_load(struct meta_stream *, slice name, struc
 
 /* Returns true unless the consumer is marked `direct` or `sourcing`, to feed a mirror or source. */
 bool meta_consumer_is_public(const struct meta_consumer *);
-/* Notes that a client, not a server, has just created it. Then it counts against max_consumers even when it
- * is marked `direct` or `sourcing`. Returns false when it exceeds that limit; the caller drops it. */
-bool meta_consumer_charge_client(struct meta_consumer *, struct js_failure *);
-/* Returns whether a leaf node counts as such a client (hardening.limit_consumers). */
+/* Returns whether it counts against max_consumers: it is public, or its metadata has JS_COUNTED_KEY. */
+bool meta_consumer_is_counted(const struct meta_consumer *);
+/* Returns whether a leaf node counts as a client for JS_COUNTED_KEY (hardening.limit_consumers). */
 bool meta_charges_leaf_nodes(const struct meta_stream *);
 
 #endif

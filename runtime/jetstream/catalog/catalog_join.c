@@ -1,8 +1,19 @@
 /* Checks a consumer against the other consumers of its stream (docs/spec/jetstream-semantics.md 12.4, 17). */
+#include "jetstream/config/metadata.h"
 #include "jetstream/config/overlap.h"
 #include "jetstream/catalog/catalog_private.h"
 
 #include <midge/subject.h>
+
+static bool is_marked(const struct consumer_config *c)
+{
+    return js_metadata_get(&c->metadata, JS_COUNTED_KEY).len > 0;
+}
+
+bool meta_consumer_is_counted(const struct meta_consumer *c)
+{
+    return meta_consumer_is_public(c) || is_marked(&c->config);
+}
 
 /* Counts the consumers that do not fill mirrors or sources. With `claimed`, also those that only say so. */
 static uint64_t count_public(const struct meta_stream *s, bool claimed)
@@ -10,7 +21,7 @@ static uint64_t count_public(const struct meta_stream *s, bool claimed)
     uint64_t count = 0;
     for (size_t i = 0; i < s->consumers.count; i++) {
         const struct meta_consumer *c = s->consumers.items[i].value;
-        count += meta_consumer_is_public(c) || (claimed && c->of_client);
+        count += claimed ? meta_consumer_is_counted(c) : meta_consumer_is_public(c);
     }
     return count;
 }
@@ -64,15 +75,11 @@ bool meta_check_filters(const struct meta_stream *s, slice name, const struct co
     return ok;
 }
 
-bool meta_consumer_charge_client(struct meta_consumer *c, struct js_failure *f)
+static bool check_room(const struct meta_stream *s, int64_t max_consumers, uint64_t count,
+                       struct js_failure *f)
 {
-    if (meta_consumer_is_public(c))
-        return true;
-    int64_t most = consumer_limit(c->stream, c->stream->config.max_consumers);
-    c->of_client = true;
-    /* All count here: after a restart, and on other servers, it is not known who created them. */
-    return most <= 0 || c->stream->consumers.count <= (uint64_t)most ||
-           js_fail(f, JS_ERR_MAXIMUM_CONSUMERS_LIMIT);
+    int64_t most = consumer_limit(s, max_consumers);
+    return most <= 0 || count < (uint64_t)most || js_fail(f, JS_ERR_MAXIMUM_CONSUMERS_LIMIT);
 }
 
 bool meta_charges_leaf_nodes(const struct meta_stream *s)
@@ -83,9 +90,8 @@ bool meta_charges_leaf_nodes(const struct meta_stream *s)
 static bool check_count_and_policies(const struct meta_stream *s, const struct consumer_config *c,
                                      int64_t max_consumers, struct js_failure *f)
 {
-    int64_t most = consumer_limit(s, max_consumers);
-    if (most > 0 && count_public(s, true) >= (uint64_t)most)
-        return js_fail(f, JS_ERR_MAXIMUM_CONSUMERS_LIMIT);
+    if (!check_room(s, max_consumers, count_public(s, true), f))
+        return false;
     if (s->config.retention != RETENTION_WORKQUEUE)
         return true;
     if (c->ack_policy != CONSUMER_ACK_EXPLICIT && c->ack_policy != CONSUMER_ACK_FLOW_CONTROL)
@@ -95,15 +101,18 @@ static bool check_count_and_policies(const struct meta_stream *s, const struct c
 
 bool meta_check_rejoin(const struct meta_stream *s, const struct consumer_config *c, struct js_failure *f)
 {
-    return c->direct || c->sourcing ||
-           check_count_and_policies(s, c, s->config.max_consumers > 0 ? INT64_MAX : 0, f);
+    int64_t of_stream = s->config.max_consumers > 0 ? INT64_MAX : 0;
+    /* A client can edit a backup, so a hardened server counts all its consumers. */
+    if (s->account->meta->options.limits.limit_consumers && !check_room(s, of_stream, s->consumers.count, f))
+        return false;
+    return c->direct || c->sourcing || check_count_and_policies(s, c, of_stream, f);
 }
 
 bool meta_check_join(const struct meta_stream *s, slice name, const struct consumer_config *c,
                      struct js_failure *f)
 {
     if (c->direct || c->sourcing)
-        return true;
+        return !is_marked(c) || check_room(s, s->config.max_consumers, count_public(s, true), f);
     if (!check_count_and_policies(s, c, s->config.max_consumers, f))
         return false;
     if (s->config.retention == RETENTION_WORKQUEUE && filters_of(c).count == 0 && count_public(s, false) > 0)

@@ -94,6 +94,11 @@ struct codec_json_pair *js_metadata_for_reply(struct codec_json_map *map, slice 
     return merge(map, own, 2);
 }
 
+struct codec_json_pair *js_metadata_mark_counted(struct codec_json_map *map)
+{
+    return merge(map, &(struct codec_json_pair){SLICE_LIT(JS_COUNTED_KEY), SLICE_LIT("true")}, 1);
+}
+
 slice js_metadata_get(const struct codec_json_map *map, const char *key)
 {
     for (size_t i = 0; i < map->count; i++) {

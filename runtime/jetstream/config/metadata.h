@@ -27,6 +27,12 @@ struct codec_json_pair *js_metadata_for_storage(struct codec_json_map *map, int 
  * js_metadata_for_storage. */
 struct codec_json_pair *js_metadata_for_reply(struct codec_json_map *map, slice version);
 
+/* Marks a consumer that counts against max_consumers although it is `direct` or `sourcing`, because a client
+ * has created it. The key is stored, so it outlasts a restart and a change of meta leader. */
+#define JS_COUNTED_KEY "_nats.counted"
+/* Adds that key. The result is as for js_metadata_for_storage. */
+struct codec_json_pair *js_metadata_mark_counted(struct codec_json_map *map);
+
 /* With the value "true", the keys that begin with "midge." outlast each update that does not name this key.
  */
 #define JS_PIN_KEY "midge.pin"

@@ -87,7 +87,8 @@ static const struct exemption exemptions[] = {
     /* An ack of all messages passes over one whose removal then fails. That one is delivered again. */
     {"partly-done", ALLOWED, "^..C. state: /(ack_floor|num_)", "^ack <C> .*overlaps.*it has changed <C>",
      {"'ack_policy':'all'"}},
-    {"partly-done", ALLOWED, "^S lost: ", "\\[overlaps a purge]", {NULL}},
+    /* A purge that fails on the disk can still remove the messages that it was asked to remove. */
+    {"partly-done", ALLOWED, "^S lost: ", "\\[overlaps a purge].*\\[within the purge]", {NULL}},
     /* The floor is derived again from the pending messages that come back. */
     {"floor-after-a-failed-removal", ALLOWED, " state: /ack_floor/consumer_seq|^S state: /message is null",
      "overlaps.*it has changed S.C", {"^consumer S.*('ack_policy':'all'|max_deliver)"}},
@@ -95,9 +96,6 @@ static const struct exemption exemptions[] = {
      {"expire_after"}},
     {"floor-after-a-failed-removal", ALLOWED, "^..C. state: /num_pending", "^api <C> CONSUMER.RESET.*overlaps",
      {"^edit <C> .*filter_subject"}},
-    /* A start does not know that a client has created a sourcing consumer. */
-    {"restart-uncounts-sourcing-consumers", DEFECT, "^..C. reply: .*, not [^}]*10026", "^consumer",
-     {"^consumer <S>.*'sourcing':true(.|\n)*event "}},
     /* A crash can keep a new deliver subject, and lose the early end of the ack waits that follows it. */
     {"partly-done", ALLOWED, "^..C. state: /(ack_floor|num_)",
      "^edit <C> .*deliver_subject.*" CRASH ".*inconclusive.*it has changed <C>", {"<C> .*max_deliver"}},
@@ -228,10 +226,6 @@ static const struct exemption exemptions[] = {
     /* Until then, a full stream refuses a message that only this consumer wants. */
     {"abandoned-consumer-expires-later", ALLOWED, "^[ST] reply: .*10077", "^publish",
      {"<S> .*'discard':'new'", "^update <S> .*'interest'.*\n([^t].*\n)*(delete [MG]|.*'mirror':null|.*'sources':\\[]).*\n([^t].*\n)*event "}},
-    /* So long it also counts against the limit for a client's sourcing consumers. */
-    {"abandoned-consumer-expires-later", ALLOWED, " reply: [^}]*10026", "^consumer.*'sourcing':true", {COPIED, EVENT}},
-    /* A direct consumer is known only to the leader of its stream, and a single server counts it. */
-    {"direct-consumers-count-locally", ALLOWED, " reply: .*, not [^}]*10026", "^consumer.*'sourcing':true", {COPIED, CLUSTER}},
     /* The replay of its creation resets a consumer for sourcing, which repeats what is not acknowledged. */
     {"sourcing-consumer-starts-again", ALLOWED, "^..C. state: /(delivered|ack_floor)/consumer_seq is 0", EVENT,
      {CLUSTER, "^consumer <C> .*'sourcing':true"}},
