@@ -318,8 +318,8 @@ void crash_judge(struct crash_stream *t, bool power)
     struct crash_book *b = &t->book;
     uint64_t kill_in = t->m->kill_in, cut_in = sim_disk_cut_at(t->m->disk, 0);
     t->m->kill_in = 0; /* not while it is looked at */
-    /* A group of records is one write, of which any part may have reached the disk. */
-    crash_book_judge(b, t->s, weak ? b->synced : b->acked, !weak && !t->hole, weak);
+    /* A group of records is one write, of which any part may have reached the disk. A copy keeps a prefix. */
+    crash_book_judge(b, t->s, weak ? b->synced : b->acked, !weak && (!t->hole || t->o.is_copy), weak);
     if (power || t->o.sync == STORE_SYNC_ALWAYS)
         b->synced = b->op;
     if (t->m->o->summaries)
@@ -482,6 +482,7 @@ static void make_stream(struct crash_world *m, size_t i)
         .sync = crash_one_in(m, 4) ? (enum store_sync)crash_below(m, 3) : STORE_SYNC_ALWAYS,
         .summary_min = m->o->summaries ? 1 : 0,
         .track_subjects = true};
+    t->o.is_copy = t->o.block_size % 3 > 0;
     t->o.hooks.ready = t->o.block_size % 2 == 0 ? on_ready : NULL;
     if (crash_one_in(m, 3))
         t->o.keys = (struct store_keys){.key = SLICE_LIT("secret"),

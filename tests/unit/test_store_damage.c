@@ -340,6 +340,46 @@ static void test_replay_behind_a_hole(void)
     }
 }
 
+enum hole_story { HOLE_UNSYNCED, HOLE_OF_A_REPLICA, HOLE_OF_AN_ORIGIN, HOLE_AFTER_A_STOP, HOLE_STORIES };
+
+/* Zeros replace the beginning of the second of three records. */
+static void test_only_an_unsynced_hole_ends_a_copy(void)
+{
+    for (enum hole_story story = 0; story < HOLE_STORIES; story++) {
+        static const uint8_t zeros[40];
+        struct rig r;
+        struct disk_file *f;
+        start(&r, 1);
+        r.o.block_size = 1000;
+        r.o.sync = STORE_SYNC_INTERVAL;
+        r.o.has_peers = story == HOLE_OF_A_REPLICA;
+        r.o.is_copy = story != HOLE_OF_AN_ORIGIN;
+        up(&r);
+        put(&r, "abc");
+        CU_ASSERT_EQUAL(store_commit(r.s), STORE_OK);
+        storage_run(r.storage);
+        storage_poll(r.host.port);
+        if (story < HOLE_AFTER_A_STOP)
+            sim_disk_kill(r.sim);
+        down(&r);
+        if (story < HOLE_AFTER_A_STOP)
+            sim_disk_start(r.sim);
+        CU_ASSERT_EQUAL_FATAL(disk_open(r.disk, "/js/S/msgs/1.blk", DISK_WRITE, &f), 0);
+        CU_ASSERT_EQUAL(disk_pwrite(f, zeros, sizeof zeros, 100), sizeof zeros);
+        disk_close(f);
+        for (int starts = 0; starts < 2; starts++) {
+            up(&r);
+            CU_ASSERT_TRUE(has(&r, 1) && !has(&r, 2));
+            CU_ASSERT_EQUAL(has(&r, 3), story != HOLE_UNSYNCED);
+            down(&r);
+        }
+        up(&r);
+        CU_ASSERT_TRUE(exists(&r, "/js/S/msgs/1.blk.damaged"));
+        check_next(&r, story == HOLE_UNSYNCED ? 2 : 4);
+        stop(&r);
+    }
+}
+
 /* An entry that is shorter than the record that has taken its place. */
 static void test_replay_over_a_longer_record(void)
 {
@@ -463,6 +503,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_replay_over_a_compressed_block),
     UNIT_TEST(test_replay_behind_the_end),
     UNIT_TEST(test_replay_behind_a_hole),
+    UNIT_TEST(test_only_an_unsynced_hole_ends_a_copy),
     UNIT_TEST(test_replay_over_a_longer_record),
     UNIT_TEST(test_replay_without_the_key),
     UNIT_TEST(test_subjects_of_damaged_messages),

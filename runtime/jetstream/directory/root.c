@@ -261,6 +261,7 @@ enum store_rc root_open_stream(const struct store_root *r, const struct asset_na
                                        .compress = c.compression == COMPRESSION_S2,
                                        .track_subjects = true,
                                        .has_peers = c.num_replicas > 1,
+                                       .is_copy = c.has_mirror || c.sources.count > 0,
                                        .allow_schedules = c.allow_msg_schedules,
                                        .now = INT64_MIN};
         if (d.file.encrypted) { /* with the cipher that it has, so that it is not converted */

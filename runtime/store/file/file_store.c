@@ -431,6 +431,7 @@ enum store_rc file_store_open(const struct file_store_options *o, struct store *
     fs->allow_schedules = o->allow_schedules;
     fs->loop = o->loop;
     fs->repair.has_peers = o->has_peers;
+    fs->is_copy = o->is_copy;
     fs->opened_at = o->now;
     fs->hash = hash_key_of(o->name);
     enum store_rc rc = copy_options(fs, o) ? open_all(fs, o) : STORE_NO_MEMORY;

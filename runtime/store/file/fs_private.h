@@ -356,6 +356,7 @@ struct file_store {
     int64_t sync_interval;
     bool compress;
     bool allow_schedules;
+    bool is_copy;
 
     struct block **blocks; /* rising index; the last one takes appends; never empty once open */
     size_t block_count;

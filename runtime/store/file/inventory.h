@@ -55,6 +55,7 @@ struct inventory {
     uint64_t next_mark;
     /* Of the present recovery. */
     struct listed_block former_last; /* the last entry of a list that does not count, or zeros */
+    struct listed_block replayed;    /* the block and the end of the last entry in the journal, or zeros */
     uint64_t indexed;                /* the last sequence in index.db */
     uint64_t unread;                 /* the last sequence of the listed blocks without an intact record */
     uint32_t lost_last; /* 0, or the number of the last block, which a store without peers has lost */
@@ -70,6 +71,9 @@ enum store_rc inventory_check(struct file_store *, bool fits, bool starting, str
 /* Reports a listed block in which a rebuild has found damage and no record. `torn`: a crash can leave that.
  */
 void inventory_note_unreadable(struct file_store *, struct listed_block, bool torn);
+/* Returns true at a start, if neither the list, index.db nor the journal shows that the
+ * record at that offset of a block was durable. `before` is the last sequence before the record. */
+bool inventory_may_be_unsynced(const struct file_store *, uint32_t number, uint64_t offset, uint64_t before);
 /* Reports sequences that lie between the last listed block and the next file. */
 void inventory_note_gap(struct file_store *, uint64_t first, uint64_t last);
 /* Completes those reports after the blocks were loaded, and raises prior->last likewise. */

@@ -108,6 +108,15 @@ static bool may_follow_crash(const struct file_store *fs)
     return fs->sync == STORE_SYNC_INTERVAL || storage_follows_crash(fs->host.port);
 }
 
+bool inventory_may_be_unsynced(const struct file_store *fs, uint32_t number, uint64_t offset, uint64_t before)
+{
+    const struct inventory *v = &fs->inventory;
+    const struct listed_block *e = block_list_find(&v->listed, number);
+    return fs->generation == 0 && !storage_lost_claims(fs->host.port) && v->indexed <= before &&
+           (e == NULL || (!e->sealed && e->size <= offset)) &&
+           (v->replayed.number != number || v->replayed.size <= offset);
+}
+
 /* Returns the highest sequence that the last block can have had. */
 static uint64_t end_of_last(const struct file_store *fs, const struct listed_block *e)
 {

@@ -186,6 +186,16 @@ static enum salvage_rc next_record(struct salvage *s, const struct block *b, str
     return SALVAGE_DAMAGE;
 }
 
+/* A mirror or source continues after its last message, so it fetches a gap again only if it ends before it. A
+ * replica repairs the gap from its peers. Other streams keep their later messages, because the hole may be
+ * damage. */
+static bool ends_at_hole(const struct rebuild *rb, const struct block *b, const struct damage *d)
+{
+    const struct file_store *fs = rb->fs;
+    return fs->is_copy && !fs->repair.has_peers && !b->compressed &&
+           inventory_may_be_unsynced(fs, b->index, d->at, b->last > rb->floor ? b->last : rb->floor);
+}
+
 /* One pass over a block: check, count, collect subjects and tombstones, find damage. */
 static enum store_rc scan(struct rebuild *rb, struct block *b, struct byte_buf *plain)
 {
@@ -220,8 +230,12 @@ static enum store_rc scan(struct rebuild *rb, struct block *b, struct byte_buf *
                 buf_bytes(&rb->sound, plain->ptr + at, r.size);
             continue;
         }
-        if (rb->is_last &&
-            (d.tail || (ends_in_zeros(plain->ptr, &d) && !storage_lost_claims(rb->fs->host.port)))) {
+        bool is_end = rb->is_last &&
+                      (d.tail || (ends_in_zeros(plain->ptr, &d) && !storage_lost_claims(rb->fs->host.port)));
+        if (is_end || (follows_hole && !d.tail && ends_at_hole(rb, b, &d))) {
+            if (!is_end && !rb->damaged) /* The original is kept aside, in case that the hole is damage. */
+                buf_bytes(&rb->sound, plain->ptr, d.at);
+            rb->damaged |= !is_end;
             rb->torn = true;
             rb->good_end = d.at;
             report_torn_end(rb, b, plain->len - d.at);

@@ -156,6 +156,7 @@ static int replay_entry(void *ctx, const struct journal_entry *e)
     char path[DISK_PATH_MAX];
     if (rp->conflict || e->bytes.len == 0 || e->block == 0)
         return 0;
+    rp->fs->inventory.replayed = (struct listed_block){.number = e->block, .size = e->offset + e->bytes.len};
     struct block *b = block_new(rp->fs, e->block);
     if (b == NULL)
         return -ENOMEM;

@@ -546,6 +546,7 @@ struct file_store_options hosted_store_options(const struct hosted_stream *h, co
                                    .track_subjects = true,
                                    .allow_schedules = c->allow_msg_schedules,
                                    .has_peers = h->replica != NULL,
+                                   .is_copy = c->has_mirror || c->sources.count > 0,
                                    .now = js_shard_wall(h->shard)};
     o.keys.info = h->account->name;
     return o;

@@ -256,6 +256,9 @@ static const struct exemption exemptions[] = {
     /* A wider filter gets what an interest stream has kept for others only if its consumer has not passed that. */
     {"wider-filter-meets-kept-messages", ALLOWED, "^[SGH] state: /(message|state)", "^update G .*'sources'",
      {"S .*'interest'", "^(stream|update) G .*(filter_subject|transforms)", EVENT, "^consumer S|Schedule|^stream M"}},
+    /* A hole in the unacknowledged last write of an origin looks like damage. */
+    {"hole-counts-as-damage", ALLOWED, "^[ST] (event|backup): .*is damaged", "",
+     {"^publish <S> (pipelined|fast).*during power_cut_in_write.*inconclusive.*<S> removed a new message"}},
     /* The view cannot list a gap of billions of sequences. */
     {"gap-too-long-to-list", ALLOWED, "^M unavailable: .*deleted_details lists at most", "",
      {"'first_seq':5000000000"}},
