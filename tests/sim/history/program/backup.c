@@ -20,14 +20,20 @@ static struct json *state_of(const struct stream_view *s)
     return state;
 }
 
-void backup_begin(struct run *run)
+unsigned backup_request(struct run *run)
 {
     struct running_backup *b = &run->backup;
     b->began = world_now(&run->subject);
     b->before = state_of(b->stream);
-    b->reply = sim_conn_api(
+    return sim_conn_send_api(
         world_conn(&run->subject), text_of("STREAM.SNAPSHOT.%s", b->stream->name),
         text_of("{\"deliver_subject\":\"_BACKUP.%lld\",\"no_consumers\":true}", (long long)b->began));
+}
+
+void backup_begin(struct run *run)
+{
+    unsigned inbox = backup_request(run);
+    run->backup.reply = sim_conn_take_json(world_conn(&run->subject), inbox, REPLY_TIMEOUT);
 }
 
 /* Reads B and deletes it. */
@@ -67,23 +73,42 @@ static void check_archive(struct run *run, slice archive)
     json_free(after);
 }
 
-void backup_end(struct run *run)
+void backup_subscribe(struct run *run)
 {
     struct running_backup *b = &run->backup;
-    struct world *w = &run->subject;
-    struct byte_buf archive = {0};
+    b->chunks = sim_conn_subscribe(world_conn(&run->subject), text_of("_BACKUP.%lld", (long long)b->began));
+}
+
+void backup_download(struct run *run)
+{
+    struct running_backup *b = &run->backup;
+    b->whole = sim_error_of(b->reply) == 0 && site_download(&run->subject.site, b->chunks, &b->archive);
+    sim_conn_unsubscribe(world_conn(&run->subject), b->chunks);
+}
+
+void backup_check(struct run *run)
+{
+    struct running_backup *b = &run->backup;
+    if (b->whole && !run->ended)
+        check_archive(run, buf_view(&b->archive));
+    buf_free(&b->archive);
+    json_free(b->before);
+    json_free(b->reply);
+    *b = (struct running_backup){0};
+}
+
+void backup_end(struct run *run)
+{
+    const struct running_backup *b = &run->backup;
+    const struct world *w = &run->subject;
     if (sim_error_of(b->reply) != 0)
         run_report(run, b->stream->name, "backup", json_show(b->reply));
     if (!run->ended && b->stream->exists && world_now(w) - b->began < SUBSCRIBE_WITHIN) {
-        unsigned inbox = sim_conn_subscribe(world_conn(w), text_of("_BACKUP.%lld", (long long)b->began));
-        if (site_download(&w->site, inbox, &archive))
-            check_archive(run, buf_view(&archive));
-        else if (strcmp(run->step.verb, "update") != 0 || strstr(w->site.error, "limits were raised") == NULL)
+        backup_subscribe(run);
+        backup_download(run);
+        if (!b->whole &&
+            (strcmp(run->step.verb, "update") != 0 || strstr(w->site.error, "limits were raised") == NULL))
             run_report(run, b->stream->name, "backup", w->site.error);
-        sim_conn_unsubscribe(world_conn(w), inbox);
     }
-    buf_free(&archive);
-    json_free(b->before);
-    json_free(b->reply);
-    b->stream = NULL;
+    backup_check(run);
 }

@@ -4,6 +4,8 @@
  *    dice     selects the event's details, and the server to which the client connects next
  *    stay     the server stays down until the next event, or until something is created
  *    overlap  a failing disk has another write under way when the next step begins (overlap.c)
+ *    witness  a backup and a repeated delete follow that write, with half of the dice
+ *    lag      a kill comes after the next step, during which the followers of the copies lag (lag.c)
  *    rekey    the servers start with a new key for this cipher
  *
  * The word "backup" has the stream backed up during the next step (backup.c).
@@ -98,7 +100,7 @@ static unsigned server_of(const struct world *w, const struct stream_view *s, co
     return server;
 }
 
-static void apply(struct world *w, struct event e)
+void disturb_apply(struct world *w, struct event e)
 {
     enum event_result result = event_apply(&w->site, e);
     if (result == EVENT_FAILED)
@@ -137,8 +139,10 @@ void disturb_begin_trouble(struct run *run)
     run_remark(run, text_of("during %s", event_name(run->trouble.kind)));
     if (run->overlaps)
         overlap_begin(run);
+    else if (run->lags)
+        lag_begin(run);
     else
-        apply(&run->subject, run->trouble);
+        disturb_apply(&run->subject, run->trouble);
 }
 
 static void apply_now(struct run *run, struct event e, struct impact impact, const struct json *options)
@@ -146,10 +150,10 @@ static void apply_now(struct run *run, struct event e, struct impact impact, con
     struct world *w = &run->subject;
     for (e.server = 0; e.server < w->site.count; e.server++) {
         if ((impact.servers >> e.server & 1) != 0)
-            apply(w, e);
+            disturb_apply(w, e);
     }
     if (e.kind == EVENT_RECREATE && run->comparing) /* the only event that a client may notice */
-        apply(&run->reference, e);
+        disturb_apply(&run->reference, e);
     if (json_get(options, "rekey") != NULL && impact.servers + 1 == 1U << w->site.count) {
         json_put(w->settings, "cipher", json_copy(json_get(options, "rekey")));
         w->key++;
@@ -192,9 +196,11 @@ void disturb(struct run *run)
     } else {
         if (event_has(e.kind, EVENT_ENDS_SERVER) && e.kind != EVENT_STOP)
             run_sleep(run, DELIVERY_DURABLE);
-        run->has_trouble = event_has(e.kind, EVENT_FAILS_REQUESTS);
+        run->lags = json_true_at(options, "lag") && w->site.count > 1;
+        run->has_trouble = run->lags || event_has(e.kind, EVENT_FAILS_REQUESTS);
         run->trouble = e;
         run->overlaps = json_true_at(options, "overlap") && overlap_is_possible(w, s);
+        run->witnesses.wanted = run->overlaps && json_true_at(options, "witness") && e.dice / 7 % 2 == 0;
         if (!run->has_trouble)
             apply_now(run, e, impact, options);
     }

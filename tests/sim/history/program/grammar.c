@@ -111,6 +111,11 @@ const struct production program_grammar[] = {
     {"closing", 50, "cluster", "event S consumer_step_down {'server':?};"},
     {"closing", 100, "", "publish S each [~message];ack S.C0 +ACK {'count':99};"},
     {"closing", 100, "", "fetch S.C0 - {'batch':99,'no_wait':true};fetch ~who - {'batch':99,'no_wait':true};"},
+    {"closing", 100, "gives_up cluster !timers !second_origin !counter !moves",
+     "stream T 1 {'subjects':['t.>'],'retention':'(interest|workqueue)'};~lagging_copy;publish T each [~messages];"
+     "event T kill {'server':'leader','lag':true,'dice':?};publish T each [{'subject':'t.a.y','times':(1|3)},~messages,~messages];"},
+    {"lagging_copy", 2, "", "delete M - {};stream M 3 {'mirror':{'name':'T','filter_subject':'t.*.x'}}"},
+    {"lagging_copy", 1, "!chain", "delete G - {};stream G 3 {'sources':[{'name':'T',(|'filter_subject':'t.*.x')}]}"},
     {"closing", 25, "!tier", "event S snapshot_disk {'server':'all'};~work;event S snapshot_disk {'server':?};~work;~between;"
                              "event S snapshot_disk {'server':2};event S roll_back {'server':(2|2|?),'dice':?};~work;read S - {};"},
     {"between", 1, "", "read S - {}"},
@@ -152,7 +157,7 @@ const struct production program_grammar[] = {
     {"step", 3, "ids !counter", "publish ~inlet (each|pipelined) [{'subject':'~subject','data':'r%','Nats-Msg-Id':'id%','times':2}]"},
     {"step", 8, "restores", "event (S|~stream) backup {};(~change|publish ~inlet pipelined [~messages])"},
     {"step", 6, "gives_up", "event S (failing_disk|failing_disk|full_disk) {~where};~failing;publish S each [~message]"},
-    {"step", 5, "gives_up !cluster", "event S failing_disk {'overlap':true,'dice':?};~overlapping"},
+    {"step", 5, "gives_up !cluster", "event S failing_disk {'overlap':true,'witness':true,'dice':?};~overlapping"},
     {"overlapping", 3, "", "consumer S.C(1|2) durable {&consumer};fetch S.C(1|2) - {'batch':99,'no_wait':true}"},
     {"overlapping", 2, "", "api S.C(0|1) CONSUMER.RESET.@ {};fetch S.C(0|1) - {'batch':99,'no_wait':true}"},
     {"overlapping", 5, "", "~change"},

@@ -104,6 +104,10 @@ static bool has_expired(const struct absence *a)
 static bool consumer_matches(const struct absence *a, const struct json *consumer)
 {
     const struct json *filters = json_at(consumer, "config.filter_subjects");
+    char addressee[32]; /* The other consumers skip a redriven message. */
+    if (sscanf(json_text_at(a->message->shown, "Nats-Stream-Source"), "$REDRIVE:%31s", addressee) == 1 &&
+        strcmp(addressee, consumer->key) != 0)
+        return false;
     JSON_EACH (filter, filters) {
         if (matches(a, filter->text))
             return true;

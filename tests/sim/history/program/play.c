@@ -221,6 +221,10 @@ static void play_with_trouble(struct run *run)
     disturb_begin_trouble(run);
     struct json *found = perform(&run->subject);
     world_sleep(&run->subject, run->overlaps ? OVERLAP_LASTS : AFTERMATH);
+    if (run->witnesses.wanted)
+        overlap_end(run);
+    if (run->lags)
+        lag_end(run);
     if (run->log != NULL && sim_alloc_has_failed())
         sim_alloc_print_failure();
     bool unconfirmed = strcmp(run->step.verb, "publish") == 0 &&
@@ -309,7 +313,8 @@ static void play_request(struct run *run, const struct verb *verb)
     if (backs_up)
         backup_begin(run);
     begin_step(run);
-    if (run->has_trouble && (verb->traits & VERB_SILENT) == 0) {
+    bool troubled = run->has_trouble && (verb->traits & VERB_SILENT) == 0;
+    if (troubled) {
         play_with_trouble(run);
     } else {
         struct json *found = perform(&run->subject);
@@ -321,6 +326,8 @@ static void play_request(struct run *run, const struct verb *verb)
     run_converge(run);
     if (backs_up)
         backup_end(run);
+    if (troubled && run->witnesses.wanted)
+        overlap_check(run);
     run->has_trouble = run->has_trouble && (verb->traits & VERB_SILENT) != 0;
 }
 

@@ -109,6 +109,16 @@ struct running_backup {
     const struct stream_view *stream; /* NULL: the next step has no backup */
     struct json *before, *reply;
     int64_t began;
+    struct byte_buf archive;
+    unsigned chunks; /* the inbox */
+    bool whole;
+};
+
+/* Requests that follow a failing write, and whose replies must not rest on it (overlap.c). */
+struct witnesses {
+    bool wanted;
+    unsigned backup, delete; /* inboxes */
+    uint64_t deleted;        /* the sequence of the repeated delete, and later 0 unless that was not found */
 };
 
 struct run {
@@ -124,6 +134,8 @@ struct run {
     bool has_trouble;  /* `trouble` will be applied during the next step */
     struct event trouble;
     bool overlaps; /* the trouble is a failing write of the stream S, which is under way during the step */
+    bool lags;     /* the trouble is a kill after the step, during which followers lag */
+    struct witnesses witnesses;
     uint64_t purged_below; /* if that write is a purge, the first sequence that it would keep */
     struct byte_buf trace; /* a line for each played step, with its remarks; the last line has no end */
     size_t remarks_at;     /* where the remarks of the last line begin */
@@ -192,12 +204,20 @@ void forget_deliveries(struct world *, const char *target);
 void disturb(struct run *);
 /* Applies run.trouble. */
 void disturb_begin_trouble(struct run *);
+/* Applies one event, and reports its failure. */
+void disturb_apply(struct world *, struct event);
 /* Ends all events, and waits for health. `uncertain` is passed to world_await_health. */
 void disturb_end(struct run *, const char *uncertain);
 
 /* ---- backup.c: call them around a step ---- */
 void backup_begin(struct run *);
 void backup_end(struct run *);
+/* Their parts, for a backup that may fail. The first returns the inbox of the reply, which the download needs
+ * in run->backup. The last checks a whole archive after the worlds have converged, and frees the backup. */
+unsigned backup_request(struct run *);
+void backup_subscribe(struct run *);
+void backup_download(struct run *);
+void backup_check(struct run *);
 
 /* ---- rollback.c: the event's server starts last ---- */
 void roll_back(struct run *, struct event);
@@ -244,5 +264,13 @@ const char *exemption_for(const char *target, const char *finding, const char *t
 bool overlap_is_possible(const struct world *, const struct stream_view *);
 /* Starts a write that the trouble's dice select. Its fsync hangs for a moment, and then fails. */
 void overlap_begin(struct run *);
+/* Takes the replies of the witnesses after the step. */
+void overlap_end(struct run *);
+/* Checks them after the worlds have converged. */
+void overlap_check(struct run *);
+
+/* ---- lag.c: call them around a step ---- */
+void lag_begin(struct run *);
+void lag_end(struct run *);
 
 #endif
