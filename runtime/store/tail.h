@@ -12,6 +12,9 @@ bool store_was_rebuilt(struct store *);
 /* Returns false while a file store cannot read its files after a failed write. Its state is meaningless then.
  */
 bool store_is_loaded(struct store *);
+/* Returns the error that reads get while such a store lacks some of its blocks, or STORE_OK. Check it before
+ * you hand out or act on store_state, which cannot fail. */
+enum store_rc store_read_error(struct store *);
 /* Tries to load such a store now. store_is_loaded has the result, and the log has the cause of a failure. */
 void store_load_again(struct store *);
 /* While `is_unfinished` returns true for its last sequence, a file store's reloads and maintenance evict

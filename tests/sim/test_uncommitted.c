@@ -121,6 +121,66 @@ static void a_backup_has_no_write_that_fails(void)
     rig_close(&rig);
 }
 
+/* Fails a write of the stream S on server 0, and the reload that follows it. */
+static void fail_reload(void)
+{
+    rig_run(&rig, RIG_SECOND);
+    sim_disk_fail(sim_server_disk(rig.servers[0]),
+                  (struct sim_disk_rule){.ops = SIM_OP(SIM_SYNC), .times = 1, .error = -EIO});
+    sim_disk_fail(sim_server_disk(rig.servers[0]),
+                  (struct sim_disk_rule){.ops = SIM_OP(SIM_LIST), .path = "*/S/msgs", .error = -EIO});
+    NEED(rig_expect(&rig, 0, "s.d", "lost", "input/output error"));
+}
+
+static void a_store_that_cannot_reload_does_not_look_empty(void)
+{
+    static const struct request requests[] = {
+        {API "STREAM.SNAPSHOT.S", "{\"deliver_subject\":\"backup\"}"},
+        {API "STREAM.INFO.S", ""},
+        {API "STREAM.MSG.GET.S", "{\"last_by_subj\":\"s.a\"}"},
+        {DELETE, FIRST},
+        {PURGE, ""},
+        {CREATE, CONSUMER("new")},
+    };
+    open_with_three_messages(1, 1);
+    fail_reload();
+    for (size_t i = 0; i < sizeof requests / sizeof requests[0]; i++)
+        CU_ASSERT_TRUE(rig_expect(&rig, 0, requests[i].subject, requests[i].body, "input/output error"));
+    CU_ASSERT_TRUE(rig_expect(&rig, 0, API "STREAM.LIST", "", "\"missing\":[\"S\"]"));
+    sim_disk_heal(sim_server_disk(rig.servers[0]));
+    CU_ASSERT_TRUE(rig_await(&rig, 0, API "STREAM.INFO.S", "", "\"messages\":3,"));
+    rig_close(&rig);
+}
+
+static void a_store_that_cannot_reload_fills_no_empty_replicas(void)
+{
+    rig_open(&rig, 1, 3, "");
+    rig.tag = "here";
+    NEED(rig_reload(&rig, 0));
+    NEED(rig_await(&rig, 0, API "STREAM.CREATE.S",
+                   "{\"name\":\"S\",\"subjects\":[\"s.*\"],\"placement\":{\"tags\":[\"here\"]}}",
+                   "did_create"));
+    NEED(rig_expect(&rig, 0, "s.a", "", "\"seq\":1") && rig_expect(&rig, 0, "s.b", "", "\"seq\":2"));
+    fail_reload();
+    for (unsigned i = 0; i < rig.count; i++) {
+        NEED(rig_lead_meta(&rig, i));
+        struct sim_client *c = rig_client(&rig, i, false);
+        sim_client_send(c, "PUB " API "STREAM.LIST _A.0 0\r\n\r\n");
+        rig_run(&rig, 5 * RIG_SECOND); /* The meta leader waits four seconds for another server's info. */
+        CU_ASSERT_PTR_NOT_NULL(strstr(sim_client_sync(c), "\"missing\":[\"S\"]"));
+    }
+    sim_client_send(rig_client(&rig, 0, false), "PUB " API "STREAM.UPDATE.S nobody 48\r\n%s\r\n",
+                    "{\"name\":\"S\",\"subjects\":[\"s.*\"],\"num_replicas\":3}");
+    rig_run(&rig, 30 * RIG_SECOND);
+    sim_disk_heal(sim_server_disk(rig.servers[0]));
+    rig_run(&rig, 60 * RIG_SECOND);
+    for (unsigned i = 0; i < rig.count; i++) {
+        NEED(rig_lead(&rig, i));
+        CU_ASSERT_TRUE(rig_await(&rig, i, API "STREAM.INFO.S", "", "\"messages\":2,"));
+    }
+    rig_close(&rig);
+}
+
 static void a_replicated_source_cuts_no_subject(void)
 {
     char subject[3503] = "o.";
@@ -211,6 +271,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_reset_keeps_a_message_whose_removal_fails),
     UNIT_TEST(a_repeated_delete_waits_for_the_first),
     UNIT_TEST(a_backup_has_no_write_that_fails),
+    UNIT_TEST(a_store_that_cannot_reload_does_not_look_empty),
+    UNIT_TEST(a_store_that_cannot_reload_fills_no_empty_replicas),
     UNIT_TEST(a_replicated_source_cuts_no_subject),
     UNIT_TEST(a_mirror_that_attaches_again_proposes_no_copy_twice),
     UNIT_TEST(a_mirror_acknowledges_no_uncommitted_copy_after_a_gap),

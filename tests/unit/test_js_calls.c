@@ -304,6 +304,9 @@ static void test_offline(void)
     const char *list = ask(&w, "STREAM.LIST", "");
     CU_ASSERT(has(list, "\"total\":2") && has(list, "\"name\":\"S\""));
     CU_ASSERT(has(list, "}],\"missing\":[\"OFF\"],\"offline\":{\"OFF\":\"unsupported"));
+    w.failure = &(struct js_failure){.error = JS_ERR_CLUSTER_INCOMPLETE};
+    CU_ASSERT(has(ask(&w, "STREAM.LIST", ""), "],\"missing\":[\"S\",\"OFF\"],\"offline\":{\"OFF\":"));
+    w.failure = NULL;
     CU_ASSERT(has(ask(&w, "STREAM.DELETE.OFF", ""), "success"));
     world_close(&w);
 }

@@ -217,28 +217,34 @@ static void run_info_tasks(struct js_call *call, const struct page *p, enum js_t
     call_run(call);
 }
 
-/* Those whose server did not answer in time. */
-static void put_silent(const struct js_call *call, struct codec_json_writer *w)
+/* Adds those that have given no info to the "missing" with which the call's tail begins, if it has one. */
+static void add_silent(struct js_call *call)
 {
-    bool any = false;
+    struct codec_out tail = js_out();
+    struct codec_json_writer w = codec_json_writer_on(&tail);
+    codec_json_key(&w, SLICE_LIT("missing"));
+    codec_json_array(&w);
+    size_t opening = tail.len;
     for (size_t i = 0; i < call->task_count; i++) {
         const struct js_task *t = &call->tasks[i];
-        if (!call->silent[i])
-            continue;
-        if (!any) {
-            codec_json_key(w, SLICE_LIT("missing"));
-            codec_json_array(w);
-        }
-        any = true;
-        codec_json_string(w, t->kind == JS_CONSUMER_INFO ? t->consumer : t->stream);
+        if (call->silent[i])
+            codec_json_string(&w, t->kind == JS_CONSUMER_INFO ? t->consumer : t->stream);
     }
-    if (any)
-        codec_json_array_end(w);
+    if (call->tail.len == 0) {
+        codec_json_array_end(&w);
+    } else {
+        codec_out_byte(&tail, ',');
+        codec_out_put(&tail, slice_from(codec_out_slice(&call->tail), opening));
+    }
+    free(call->tail.ptr);
+    call->tail = tail;
 }
 
 static void answer_list(struct js_call *call, const char *list)
 {
     struct codec_out out;
+    if (call->silent != NULL && codec_out_ok(&call->tail))
+        add_silent(call);
     bool whole = call->failure.error == JS_OK && codec_out_ok(&call->tail);
     for (size_t i = 0; i < call->task_count; i++)
         whole &= codec_out_ok(&call->texts[i]);
@@ -253,8 +259,6 @@ static void answer_list(struct js_call *call, const char *list)
             codec_json_raw(&w, codec_out_slice(&call->texts[i]));
     }
     codec_json_array_end(&w);
-    if (call->tail.len == 0 && call->silent != NULL)
-        put_silent(call, &w);
     reply_fields(&w, codec_out_slice(&call->tail));
     reply_end(call, &w);
 }
@@ -307,11 +311,14 @@ void start_consumer_list(struct js_call *call)
 void gather_consumer(struct js_call *call, size_t task, const struct js_task_result *answer)
 {
     if (answer->failure != NULL) {
-        if (answer->failure->error == JS_ERR_CLUSTER_INCOMPLETE && call->silent == NULL)
+        bool exists =
+            answer->failure->error == JS_ERR_CLUSTER_INCOMPLETE ||
+            (answer->failure->error == JS_ERR_STREAM_GENERAL && !js_failure_is_memory(answer->failure));
+        if (exists && call->silent == NULL)
             call->silent = calloc(call->task_count, sizeof(*call->silent));
-        if (answer->failure->error == JS_ERR_CLUSTER_INCOMPLETE && call->silent != NULL)
+        if (exists && call->silent != NULL)
             call->silent[task] = true;
-        else if (answer->failure->error == JS_ERR_CLUSTER_INCOMPLETE || js_failure_is_memory(answer->failure))
+        else if (exists || js_failure_is_memory(answer->failure))
             call->failure = *answer->failure; /* The list would lack this entry without saying so. */
         if (answer->object.len == 0)
             return;

@@ -3,6 +3,7 @@
 
 #include "store/match_ends.h"
 #include "store/repair.h"
+#include "store/tail.h"
 #include "tier/tier.h"
 
 /* With one message for each subject the stream itself is the list. */
@@ -166,7 +167,9 @@ enum store_rc choose_start(struct consumer *c, int64_t now)
     struct store_state st;
     store_state(c->stream->store, &st);
     uint64_t start = c->config.opt_start_seq;
-    enum store_rc rc = start > 0 ? STORE_OK : start_of(c, &st, &start);
+    enum store_rc rc = store_read_error(store_local(c->stream->store));
+    if (rc == STORE_OK && start == 0)
+        rc = start_of(c, &st, &start);
     if (rc != STORE_OK)
         return rc;
     if (c->config.opt_start_seq == 0 && start > st.last)

@@ -1,6 +1,7 @@
 #include "jetstream/node/plain_data.h"
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/waiter.h"
+#include "store/tail.h"
 
 static bool creates(const struct js_task *t)
 {
@@ -362,8 +363,21 @@ static void check_leader_for_info(struct js_waiter *w)
 
 /* ---- posting a task ---- */
 
+/* A store that has failed to reload looks empty, so these requests get its error. */
+static bool check_store(struct js_waiter *w)
+{
+    enum js_task_kind kind = w->task->kind;
+    enum store_rc rc = store_read_error(store_local(stream_store(w->stream->engine)));
+    return rc == STORE_OK || (kind != JS_STREAM_INFO && kind != JS_STREAM_SNAPSHOT && kind != JS_MSG_GET) ||
+           js_fail_text(&w->failure, JS_ERR_STREAM_GENERAL, "%s", store_rc_text(rc));
+}
+
 static void carry_out(struct js_waiter *w)
 {
+    if (!check_store(w)) {
+        finish_as(w, false);
+        return;
+    }
     switch (w->task->kind) {
     case JS_STREAM_INFO:
     case JS_CONSUMER_INFO:

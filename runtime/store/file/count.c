@@ -140,8 +140,8 @@ static enum store_rc pending(struct store *s, struct store_filter filter, uint64
                              bool last_per_subject, size_t budget, struct store_cursor *c)
 {
     struct file_store *fs = fs_of(s);
-    if (fs->closed)
-        return STORE_CLOSED;
+    if (fs_read_error(fs) != STORE_OK)
+        return fs_read_error(fs);
     if (c->work != NULL && c->work->stale)
         work_end(&fs->works, c);
     if (work_is_unplanned(c)) {
@@ -178,8 +178,8 @@ enum store_rc fs_filtered_state(struct store *s, slice filter, uint64_t from, st
     TURN_EXEMPT(); /* Only a tier and the MQTT queues call this on a large index, for one moment. */
     struct file_store *fs = fs_of(s);
     *st = (struct store_subject_state){0};
-    if (fs->closed)
-        return STORE_CLOSED;
+    if (fs_read_error(fs) != STORE_OK)
+        return fs_read_error(fs);
     if (from < fs->first)
         from = fs->first;
     if (from > fs->last) {

@@ -427,6 +427,7 @@ struct file_store {
     unsigned generation;        /* of the blocks: counts reloads */
     enum store_rc failed;       /* why appends are refused; STORE_OK: they are not */
     bool loaded;                /* ... but what is durable is loaded since: only the disk is missing */
+    bool partial;               /* a reload has not got as far as to describe all blocks */
     enum store_rc failure;      /* store_status.failure */
     enum store_rc last_failure; /* the same, but never cleared */
     uint64_t unadmitted;        /* the bytes that store_has_room has refused last; 0 once they fit */
@@ -466,6 +467,12 @@ struct file_store {
 static inline struct file_store *fs_of(struct store *s)
 {
     return (struct file_store *)s;
+}
+
+/* Returns why the store serves no reads, or STORE_OK. */
+static inline enum store_rc fs_read_error(const struct file_store *fs)
+{
+    return fs->closed ? STORE_CLOSED : fs->partial ? fs->failed : STORE_OK;
 }
 static inline struct block *last_block(const struct file_store *fs)
 {

@@ -215,8 +215,8 @@ static bool visit_subject(void *ctx, slice subject, struct subject_entry *e)
 enum store_rc fs_subjects(struct store *s, slice filter, store_subject_fn fn, void *ctx)
 {
     struct file_store *fs = fs_of(s);
-    if (fs->closed)
-        return STORE_CLOSED;
+    if (fs_read_error(fs) != STORE_OK)
+        return fs_read_error(fs);
     struct subject_visit v = {fs, fn, ctx, STORE_OK};
     if (fs->subjects == NULL)
         return STORE_OK;
@@ -231,8 +231,8 @@ enum store_rc fs_subjects(struct store *s, slice filter, store_subject_fn fn, vo
 enum store_rc fs_subject_state(struct store *s, slice subject, struct store_subject_state *st)
 {
     struct file_store *fs = fs_of(s);
-    if (fs->closed)
-        return STORE_CLOSED;
+    if (fs_read_error(fs) != STORE_OK)
+        return fs_read_error(fs);
     struct subject_entry *e = fs->subjects == NULL ? NULL : subject_index_find(fs->subjects, subject);
     if (e == NULL)
         return STORE_NOT_FOUND;
@@ -353,8 +353,8 @@ static enum store_rc list_lasts(struct file_store *fs, struct store_filter filte
                             .max_seq = max_seq == 0 || max_seq > fs->last ? fs->last : max_seq,
                             .allowed = allowed,
                             .late_first = UINT64_MAX};
-    if (fs->closed)
-        return STORE_CLOSED;
+    if (fs_read_error(fs) != STORE_OK)
+        return fs_read_error(fs);
     if (fs->subjects == NULL || fs->msg_count == 0)
         return STORE_OK;
     l->searches_each = allowed > 0 && fs->summary_files.count > fs->block_count / 2;

@@ -6,8 +6,8 @@
 enum store_rc fs_load(struct store *s, uint64_t seq, struct store_msg *m)
 {
     struct file_store *fs = fs_of(s);
-    if (fs->closed)
-        return STORE_CLOSED;
+    if (fs_read_error(fs) != STORE_OK)
+        return fs_read_error(fs);
     if (seq == 0)
         seq = fs->first;
     if (seq > fs->last)
@@ -52,8 +52,8 @@ enum store_rc fs_next(struct store *s, struct store_filter filter, uint64_t from
                       uint64_t *skip)
 {
     struct file_store *fs = fs_of(s);
-    if (fs->closed)
-        return STORE_CLOSED;
+    if (fs_read_error(fs) != STORE_OK)
+        return fs_read_error(fs);
     struct matcher f = matcher_of(fs, filter);
     uint64_t first = 0, last = fs->last;
     if (from < fs->first)
@@ -78,8 +78,8 @@ enum store_rc fs_prev(struct store *s, struct store_filter filter, uint64_t from
                       uint64_t *skip)
 {
     struct file_store *fs = fs_of(s);
-    if (fs->closed)
-        return STORE_CLOSED;
+    if (fs_read_error(fs) != STORE_OK)
+        return fs_read_error(fs);
     struct matcher f = matcher_of(fs, filter);
     uint64_t first = 0, last = 0;
     if (from > fs->last)
@@ -114,8 +114,8 @@ static enum store_rc load_last_of(struct file_store *fs, slice subject, struct s
 enum store_rc fs_load_last(struct store *s, slice filter, struct store_msg *m)
 {
     struct file_store *fs = fs_of(s);
-    if (fs->closed)
-        return STORE_CLOSED;
+    if (fs_read_error(fs) != STORE_OK)
+        return fs_read_error(fs);
     if (filter.len == 0 || slice_eq_str(filter, ">")) {
         enum store_rc rc = fs->last == 0 ? STORE_NOT_FOUND : fs_load(s, fs->last, m);
         return rc == STORE_EOF ? STORE_NOT_FOUND : rc;
@@ -220,8 +220,8 @@ enum store_rc fs_seq_from_time(struct store *s, int64_t ts, uint64_t *seq)
 {
     struct file_store *fs = fs_of(s);
     enum store_rc rc = STORE_EOF;
-    if (fs->closed)
-        return STORE_CLOSED;
+    if (fs_read_error(fs) != STORE_OK)
+        return fs_read_error(fs);
     *seq = fs->last + 1;
     for (size_t i = 0; rc == STORE_EOF && i < fs->block_count; i++) {
         if (fs->blocks[i]->msgs > 0 && fs->blocks[i]->last_ts >= ts)

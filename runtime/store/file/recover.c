@@ -295,6 +295,7 @@ static enum store_rc recover_once(struct file_store *fs, int64_t now, struct sto
     } else if (rc == STORE_OK)
         rc = fs_add_unlisted(fs, &n);
     free(n.numbers);
+    fs->partial = rc != STORE_OK;
     if (rc == STORE_OK)
         inventory_check_loaded(fs, prior);
     if (rc == STORE_OK)
@@ -348,6 +349,7 @@ void fs_forget_all(struct file_store *fs)
     for (size_t i = 0; i < fs->block_count; i++)
         block_free(fs->blocks[i]);
     fs->block_count = fs->dropped_count = 0;
+    fs->partial = true;
     for (struct block *b; (b = fs->dropped) != NULL; block_free(b))
         fs->dropped = b->next_dropped;
     fs_forget_erases(fs);

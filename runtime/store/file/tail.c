@@ -13,6 +13,11 @@ bool store_is_loaded(struct store *s)
     return s->kind != STORE_FILE || fs_of(s)->failed == STORE_OK || fs_of(s)->loaded;
 }
 
+enum store_rc store_read_error(struct store *s)
+{
+    return s->kind == STORE_FILE ? fs_read_error(fs_of(s)) : STORE_OK;
+}
+
 void store_load_again(struct store *s)
 {
     if (!store_is_loaded(s) && !fs_of(s)->closed)

@@ -38,7 +38,7 @@ struct js_snapshot {
     size_t chunk;
     uint64_t slots; /* chunks that may still leave */
     uint64_t index;
-    uint64_t losses;                  /* stream_losses at the start */
+    uint64_t losses;                  /* rollback_mark at the start */
     struct stream_config config;      /* at the start; a restore applies it */
     bool dropped;                     /* the receiver has not got a chunk */
     uint64_t check_first, check_last; /* Damage to these sequences fails the backup; 0 without jsck. */
@@ -173,11 +173,17 @@ static bool is_raised(int64_t before, int64_t now)
     return before > 0 && (now <= 0 || now > before);
 }
 
+/* Returns a number that changes when a write fails, and again when its rollback has finished. */
+static uint64_t rollback_mark(const struct stream *s)
+{
+    return 2 * stream_losses(s) + !stream_is_durable(s, 0);
+}
+
 /* Returns why the backup is no state that the stream has had, or NULL. */
 static const char *inconsistency(const struct js_snapshot *s)
 {
     const struct stream_config *a = &s->config, *b = stream_config(s->stream->engine);
-    if (stream_losses(s->stream->engine) != s->losses)
+    if (rollback_mark(s->stream->engine) != s->losses)
         return "the stream has rolled back a failed write during the backup; repeat it";
     bool keeps_more = is_raised(a->max_msgs, b->max_msgs) || is_raised(a->max_bytes, b->max_bytes) ||
                       is_raised(a->max_msgs_per_subject, b->max_msgs_per_subject) ||
@@ -457,7 +463,7 @@ bool js_snapshot_begin(struct hosted_stream *h, const struct js_task *t, struct 
     s->chunk = (size_t)r->chunk_size;
     s->slots = (uint64_t)(r->window_size / r->chunk_size);
     s->start = js_shard_wall(h->shard);
-    s->losses = stream_losses(h->engine);
+    s->losses = rollback_mark(h->engine);
     if (r->check) {
         s->check_first = state.first > 0 ? state.first : 1;
         s->check_last = state.last > 0 ? state.last : 1;

@@ -4,6 +4,7 @@
  *    dice     selects the event's details, and the server to which the client connects next
  *    stay     the server stays down until the next event, or until something is created
  *    overlap  a failing disk has another write under way when the next step begins (overlap.c)
+ *    blind    that write has failed already, and the store cannot list its blocks
  *    witness  a backup and a repeated delete follow that write, with half of the dice
  *    lag      a kill comes after the next step, during which the followers of the copies lag (lag.c)
  *    rekey    the servers start with a new key for this cipher
@@ -200,6 +201,7 @@ void disturb(struct run *run)
         run->has_trouble = run->lags || event_has(e.kind, EVENT_FAILS_REQUESTS);
         run->trouble = e;
         run->overlaps = json_true_at(options, "overlap") && overlap_is_possible(w, s);
+        run->blinds = run->overlaps && json_true_at(options, "blind");
         run->witnesses.wanted = run->overlaps && json_true_at(options, "witness") && e.dice / 7 % 2 == 0;
         if (!run->has_trouble)
             apply_now(run, e, impact, options);

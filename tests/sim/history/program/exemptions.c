@@ -39,7 +39,7 @@ static const struct exemption exemptions[] = {
     {"timer-during-an-event", ALLOWED, DIFFERS, "", {"\\[overran]"}},
     /* The reference repeats an inconclusive publish seconds later, so its age races differently with a fixed time. */
     {"timer-during-an-event", ALLOWED, " state: ", "^tick",
-     {"^publish.*@at .*inconclusive", "expire_after|'max_age':[1-9]|TTL"}},
+     {"^publish.*Schedule':'(@at|[0-9]+) .*inconclusive", "expire_after|'max_age':[1-9]|TTL"}},
     {"timer-during-an-event", ALLOWED, "^..C. state: /ack_floor", "^tick",
      {"^publish.*inconclusive", "'max_age':[1-9]|TTL", "<C> .*max_deliver"}},
     {"timer-during-an-event", ALLOWED, " state: /message/", "^tick.*\\[same last sequence]",
@@ -94,6 +94,8 @@ static const struct exemption exemptions[] = {
      "overlaps.*it has changed S.C", {"^consumer S.*('ack_policy':'all'|max_deliver)"}},
     {"floor-after-a-failed-removal", ALLOWED, "^D state: /message", "CONSUMER.RESET.*overlaps.*\\[subject has more]",
      {"expire_after"}},
+    {"floor-after-a-failed-removal", ALLOWED, "^D state: /message", "^ack.*\\[subject has more]",
+     {"REDRIVE(.|\n)*CONSUMER.RESET.*overlaps a (purge|delete)"}},
     {"floor-after-a-failed-removal", ALLOWED, "^..C. state: /num_pending", "^api <C> CONSUMER.RESET.*overlaps",
      {"^edit <C> .*filter_subject"}},
     /* A crash can keep a new deliver subject, and lose the early end of the ack waits that follows it. */

@@ -158,6 +158,7 @@ const struct production program_grammar[] = {
     {"step", 8, "restores", "event (S|~stream) backup {};(~change|publish ~inlet pipelined [~messages])"},
     {"step", 6, "gives_up", "event S (failing_disk|failing_disk|full_disk) {~where};~failing;publish S each [~message]"},
     {"step", 5, "gives_up !cluster", "event S failing_disk {'overlap':true,'witness':true,'dice':?};~overlapping"},
+    {"step", 2, "gives_up !cluster", "event S failing_disk {'overlap':true,'blind':true,'witness':true,'dice':?};(~overlapping|~query)"},
     {"overlapping", 3, "", "consumer S.C(1|2) durable {&consumer};fetch S.C(1|2) - {'batch':99,'no_wait':true}"},
     {"overlapping", 2, "", "api S.C(0|1) CONSUMER.RESET.@ {};fetch S.C(0|1) - {'batch':99,'no_wait':true}"},
     {"overlapping", 5, "", "~change"},

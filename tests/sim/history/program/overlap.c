@@ -49,7 +49,11 @@ void overlap_begin(struct run *run)
     struct sim_conn *conn = world_conn(w);
     const struct stream_view *s = world_stream(w, "S");
     unsigned dice = run->trouble.dice;
-    sim_server_stall(server, SIM_STALL_JOBS);
+    if (run->blinds)
+        sim_disk_fail(sim_server_disk(server),
+                      (struct sim_disk_rule){.ops = SIM_OP(SIM_LIST), .path = "*/S/msgs", .error = -EIO});
+    else
+        sim_server_stall(server, SIM_STALL_JOBS);
     sim_disk_fail(sim_server_disk(server), (struct sim_disk_rule){.ops = SIM_OP(SIM_SYNC), .error = -EIO});
     /* A tier repeats the write of its manifest, so the removal of a remote message succeeds later. */
     bool publishes = dice % 3 == 0 || s->count == 0 || strstr(json_show(s->info), "midge_tier") != NULL;

@@ -134,6 +134,7 @@ struct run {
     bool has_trouble;  /* `trouble` will be applied during the next step */
     struct event trouble;
     bool overlaps; /* the trouble is a failing write of the stream S, which is under way during the step */
+    bool blinds;   /* that write fails at once, and so does the reload of the store */
     bool lags;     /* the trouble is a kill after the step, during which followers lag */
     struct witnesses witnesses;
     uint64_t purged_below; /* if that write is a purge, the first sequence that it would keep */
