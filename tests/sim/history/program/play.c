@@ -231,7 +231,9 @@ static void play_with_trouble(struct run *run)
                        json_true_at(world_stream(&run->subject, run->step.target)->info, "config.no_ack");
     /* The error that ends a fast batch says nothing about its earlier messages. */
     unconfirmed |= strncmp(run->step.word, "fast", 4) == 0 && sim_error_of(found->first) != 0;
-    unconfirmed |= run->overlaps && !run->blinds; /* The reply may show the other write. */
+    /* The reply may show the other write. Consumers show even a failed one until the store has reloaded. */
+    bool of_consumer = run->step.target[1] != '\0' || strstr(run->step.word, "CONSUMER") != NULL;
+    unconfirmed |= run->overlaps && (!run->blinds || of_consumer);
     if (!unconfirmed && !is_inconclusive(found)) {
         run->subject.site.fail_allocation(NULL, 0);
         check_replies(run, found);
