@@ -125,7 +125,7 @@ static const struct exemption exemptions[] = {
     {"limit-counts-writes-in-flight", ALLOWED, "^." DIFFERS, "^publish . (pipelined|fast)", {CLUSTER,
      "^(stream|update) <S> .*'discard':'new'"}},
     /* Overdue messages go out by their timeouts, but under a new leader by their sequences. */
-    {"order-of-redeliveries", ALLOWED, "^..C. reply: /[0-9]+/(subject|data|Key|Nats-Msg-Size|delivery/seq)",
+    {"order-of-redeliveries", ALLOWED, "^..C. reply: /[0-9]+/(subject|data|Key|Nats-Msg-Size|Nats-TTL|delivery/seq)",
      "\\[subject redelivers].*\\[reference redelivers]", {"^tick"}},
     /* A copy asks for a missing origin ever more rarely, and at once after a restart. */
     {"copy-waits-for-its-origin", ALLOWED, "^. state: ", "", {"lacks its origin", "is detached"}},
