@@ -92,6 +92,9 @@ static const struct exemption exemptions[] = {
     /* The floor is derived again from the pending messages that come back. */
     {"floor-after-a-failed-removal", ALLOWED, " state: /ack_floor/consumer_seq|^S state: /message is null",
      "overlaps.*it has changed S.C", {"^consumer S.*('ack_policy':'all'|max_deliver)"}},
+    /* That difference makes a refused edit look as if it had taken effect. */
+    {"floor-after-a-failed-removal", ALLOWED, "^S.C. state: /config/", "^edit.*overlaps a (delete|purge).*it has changed <C>",
+     {"^consumer <C> .*'ack_policy':'all'", "^fetch <C> .*redelivers"}},
     {"floor-after-a-failed-removal", ALLOWED, "^D state: /message", "CONSUMER.RESET.*overlaps.*\\[subject has more]",
      {"expire_after"}},
     {"floor-after-a-failed-removal", ALLOWED, "^D state: /message", "^ack.*\\[subject has more]",
