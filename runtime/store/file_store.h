@@ -77,8 +77,8 @@ struct file_store_options {
     bool track_subjects;      /* false for raft logs and batch staging */
     bool allow_schedules;
     bool has_peers; /* a replica: bytes of a block that fail with EIO count as damage, for repair.h */
-    bool is_copy; /* of a mirror or sourcing stream: a start ends it at a hole that a power cut may have left
-                   */
+    /* A mirror or sourcing stream. A start truncates it at a hole that a power cut may have left. */
+    bool is_copy;
     int64_t now;
     struct env_loop *loop; /* of the owner thread: its pool reads from the disk, and calls return STORE_AGAIN
                               meanwhile (store.h); NULL: they wait for the disk */

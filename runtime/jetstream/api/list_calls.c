@@ -217,7 +217,8 @@ static void run_info_tasks(struct js_call *call, const struct page *p, enum js_t
     call_run(call);
 }
 
-/* Adds those that have given no info to the "missing" with which the call's tail begins, if it has one. */
+/* Lists the streams or consumers that have given no info under "missing". If some are offline, call->tail
+ * already begins with that array, and its names follow these. */
 static void add_silent(struct js_call *call)
 {
     struct codec_out tail = js_out();
