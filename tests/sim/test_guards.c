@@ -403,6 +403,52 @@ static void test_the_limits_on_consumers_can_be_made_to_hold(void)
     }
 }
 
+/* Returns whether a push consumer of S with more configuration was created. */
+static bool adds_reader(struct cluster_rig *rig, const char *more)
+{
+    char body[256];
+    snprintf(body, sizeof body,
+             CONSUMER("\"deliver_subject\":\"reader\",\"ack_policy\":\"none\",\"deliver_policy\":\"new\"%s"),
+             more);
+    return rig_expect(rig, 0, "$JS.API.CONSUMER.CREATE.S", body, "num_pending");
+}
+
+static void test_direct_consumers_give_way_in_a_full_clustered_stream(void)
+{
+    enum { LIMIT = 3 };
+    for (unsigned replicas = 1; replicas <= 3; replicas += 2) {
+        struct cluster_rig rig;
+        unsigned order[RIG_SERVERS_MAX];
+        char config[128];
+        rig_open(&rig, 1, 3, "");
+        snprintf(config, sizeof config,
+                 "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":%u,\"max_consumers\":%d}", replicas,
+                 LIMIT);
+        CU_ASSERT_FATAL(rig_await(&rig, 0, "$JS.API.STREAM.CREATE.S", config, "created"));
+        CU_ASSERT_EQUAL_FATAL(rig_replicas(&rig, 0, order), replicas);
+        CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.CREATE.M",
+                             "{\"name\":\"M\",\"mirror\":{\"name\":\"S\"}}", "created"));
+        CU_ASSERT_FATAL(rig_lead_meta(&rig, order[1]));
+        struct sim_client *reader = rig_client(&rig, 0, false);
+        sim_client_send(reader, "SUB reader 2\r\n");
+        rig_run(&rig, RIG_SECOND);
+        for (unsigned i = 0; i < LIMIT; i++)
+            CU_ASSERT(adds_reader(&rig, ",\"direct\":true"));
+        for (unsigned round = 1; round <= LIMIT + 2; round++) {
+            CU_ASSERT_FALSE(adds_reader(&rig, ",\"direct\":true"));
+            if (round == LIMIT && replicas > 1) /* A former leader's consumers give way, too. */
+                CU_ASSERT_FATAL(rig_lead(&rig, order[2]));
+            CU_ASSERT_EQUAL(adds_reader(&rig, ""), round <= LIMIT);
+            rig_run(&rig, RIG_SECOND);
+            CU_ASSERT(rig_publish(&rig, 0, round, round, 1, 16));
+            rig_run(&rig, RIG_SECOND);
+            CU_ASSERT_EQUAL(occurrences(sim_client_text(reader), "message-"), round * LIMIT);
+        }
+        CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.INFO.M", "", "\"messages\":5,"));
+        rig_close(&rig);
+    }
+}
+
 static void test_a_reload_withdraws_a_dead_letter_subject(void)
 {
     static const struct {
@@ -928,6 +974,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_imported_dead_letters_get_a_warning),
     UNIT_TEST(test_dead_letters_of_another_domain_get_a_warning),
     UNIT_TEST(test_the_limits_on_consumers_can_be_made_to_hold),
+    UNIT_TEST(test_direct_consumers_give_way_in_a_full_clustered_stream),
     UNIT_TEST(test_a_reload_withdraws_a_dead_letter_subject),
     UNIT_TEST(test_withheld_messages_are_counted_and_logged_once),
     UNIT_TEST(test_a_flood_is_summarized),

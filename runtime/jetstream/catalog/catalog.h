@@ -181,6 +181,8 @@ struct meta_consumer *meta_consumer_load(struct meta_stream *, slice name, struc
 bool meta_consumer_is_public(const struct meta_consumer *);
 /* Returns whether it counts against max_consumers: it is public, or its metadata has JS_COUNTED_KEY. */
 bool meta_consumer_is_counted(const struct meta_consumer *);
+/* Returns the newest direct consumer that counts, if the stream exceeds max_consumers. Otherwise NULL. */
+struct meta_consumer *meta_surplus_consumer(const struct meta_stream *);
 /* Returns whether a leaf node counts as a client for JS_COUNTED_KEY (hardening.limit_consumers). */
 bool meta_charges_leaf_nodes(const struct meta_stream *);
 

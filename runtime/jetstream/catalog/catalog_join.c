@@ -82,6 +82,20 @@ static bool check_room(const struct meta_stream *s, int64_t max_consumers, uint6
     return most <= 0 || count < (uint64_t)most || js_fail(f, JS_ERR_MAXIMUM_CONSUMERS_LIMIT);
 }
 
+struct meta_consumer *meta_surplus_consumer(const struct meta_stream *s)
+{
+    int64_t most = consumer_limit(s, s->config.max_consumers);
+    struct meta_consumer *newest = NULL;
+    if (most <= 0 || s->consumers.count <= (uint64_t)most)
+        return NULL;
+    for (size_t i = 0; i < s->consumers.count; i++) {
+        struct meta_consumer *c = s->consumers.items[i].value;
+        if (c->config.direct && is_marked(&c->config) && (newest == NULL || c->serial > newest->serial))
+            newest = c;
+    }
+    return newest != NULL && count_public(s, true) > (uint64_t)most ? newest : NULL;
+}
+
 bool meta_charges_leaf_nodes(const struct meta_stream *s)
 {
     return s->account->meta->options.limits.limit_consumers;

@@ -219,6 +219,25 @@ static void note_lingering(struct hosted_stream *h, const struct js_args *none)
     js_quota_set_extra(h, true);
 }
 
+/* The meta leader cannot count direct consumers, because only their own server knows them. So one of them
+ * gives way to a new consumer that exceeds max_consumers. Returns false on allocation failure. */
+static bool make_room_for_consumer(struct js_clustered *c, const struct meta_change *m)
+{
+    slice stream = m->stream->config.name;
+    if (m->consumer == NULL || m->old_consumer != NULL || m->effect == META_REMOVED ||
+        js_node_hosted(c->node, m->account, stream) == NULL)
+        return true;
+    const struct meta_stream *s = js_node_listed(c->node, m->account, stream);
+    struct meta_consumer *surplus = s == NULL ? NULL : meta_surplus_consumer(s);
+    if (surplus == NULL)
+        return true;
+    log_limited_key(
+        c->node->options.log, LOG_WRN, m->account,
+        "JetStream deletes the direct consumer '%.*s > %.*s > %.*s': the stream exceeds max_consumers",
+        LOG_SLICE(m->account), LOG_SLICE(stream), LOG_SLICE(surplus->name));
+    return js_delete_local_consumer(js_account_find(c->node, m->account), surplus, JS_REMOVAL_REQUESTED);
+}
+
 /* It may be repeated after a failure. */
 static bool run_change(struct js_clustered *c, const struct meta_change *m, bool again)
 {
@@ -233,6 +252,8 @@ static bool run_change(struct js_clustered *c, const struct meta_change *m, bool
     }
     if (c->lead == NULL)
         js_clustered_update_view(c, m);
+    if (!make_room_for_consumer(c, m))
+        return false;
     if (m->effect == META_RUN && meta_account(c->node->meta, m->account) == NULL) {
         log_limited_key(
             c->node->options.log, LOG_WRN, m->account,

@@ -16,17 +16,18 @@ void js_event_batch_abandoned(void *hosted_stream, slice batch, const char *reas
                 (struct js_args){.name = batch, .text = slice_str(reason)});
 }
 
-/* After an allocation failure the consumer reports its inactivity again. */
-static void expire_here(struct js_account *a, slice stream, struct meta_consumer *c)
+bool js_delete_local_consumer(struct js_account *a, struct meta_consumer *c, enum js_removal_reason why)
 {
-    struct js_goal *g = js_goal_new(JS_WANT_REMOVED, stream, c->name);
+    struct js_goal *g = js_goal_new(JS_WANT_REMOVED, c->stream->name, c->name);
     if (g == NULL)
-        return;
-    g->why = JS_REMOVAL_INACTIVE;
-    if (js_goal_post(g, a))
-        meta_consumer_drop(c);
-    else
+        return false;
+    g->why = why;
+    if (!js_goal_post(g, a)) {
         js_goal_free(g);
+        return false;
+    }
+    meta_consumer_drop(c);
+    return true;
 }
 
 /* Returns whether the server itself keeps clients out, so that their absence proves nothing. */
@@ -45,8 +46,8 @@ static void expire(struct js_account *a, slice stream, const struct js_args *con
         return;
     if (a->node->cluster != NULL && !c->config.direct)
         js_clustered_delete_consumer(a->node->clustered, a->account->name, stream, c->name, c->created);
-    else
-        expire_here(a, stream, c);
+    else /* After an allocation failure the consumer reports its inactivity again. */
+        (void)js_delete_local_consumer(a, c, JS_REMOVAL_INACTIVE);
 }
 
 void js_event_consumer_inactive(void *hosted_consumer)

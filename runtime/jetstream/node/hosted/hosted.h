@@ -167,6 +167,9 @@ void js_event_batch_abandoned(void *hosted_stream, slice batch, const char *reas
 /* Starts the deletion of a consumer that has passed its inactive_threshold. The consumer is closed in a later
  * turn. In a cluster the meta leader decides, unless it is a direct consumer. */
 void js_event_consumer_inactive(void *hosted_consumer);
+/* [API loop] Deletes a consumer that has no assignment, and frees its entry. Its stream must be hosted here.
+ * Returns false on allocation failure, and then changes nothing. */
+bool js_delete_local_consumer(struct js_account *, struct meta_consumer *, enum js_removal_reason);
 
 /* ==== hosted_source.c: connects the engine of a mirror or of sources (source/source.h) to the stream's
  * account.
