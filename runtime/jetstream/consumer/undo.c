@@ -98,7 +98,7 @@ void undo_note_start(struct consumer *c, uint64_t at, bool resumes)
         undo_trim(c);
         at = earlier(at, trim_positions(c, 0));
         for (size_t i = 0; i < c->undo.len; i += record_at(c, i).size)
-            at = earlier(at, record_at(c, i).message.sseq);
+            at = earlier(at, record_at(c, i).message.pending.key); /* It is 0 for an exhausted message. */
         if (c->undo_start.mark > p.durable && c->undo_start.next < at)
             at = c->undo_start.next;
     }

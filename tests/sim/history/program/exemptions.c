@@ -101,6 +101,9 @@ static const struct exemption exemptions[] = {
      {"REDRIVE(.|\n)*CONSUMER.RESET.*overlaps a (purge|delete)"}},
     {"floor-after-a-failed-removal", ALLOWED, "^..C. state: /num_pending", "^api <C> CONSUMER.RESET.*overlaps",
      {"^edit <C> .*filter_subject"}},
+    /* Until it fails, the removal of a waiting message makes room in a full look-ahead. */
+    {"floor-after-a-failed-removal", ALLOWED, "^S.C. reply: /[0-9]+( is .*'count':1,.*, not null|/subject is 's.*, not '')", "^fetch",
+     {"look_ahead(.|\n)*overlaps a (delete|purge)"}},
     /* A crash can keep a new deliver subject, and lose the early end of the ack waits that follows it. */
     {"partly-done", ALLOWED, "^..C. state: /(ack_floor|num_)",
      "^edit <C> .*deliver_subject.*" CRASH ".*inconclusive.*it has changed <C>", {"<C> .*max_deliver"}},
