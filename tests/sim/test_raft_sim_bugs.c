@@ -47,23 +47,23 @@ static uint64_t is_found(enum raft_bug_number bug, uint64_t first, const char *s
 
 static void a_vote_told_before_it_is_synced(void)
 {
-    is_found(RAFT_BUG_VOTE_BEFORE_SYNC, 690, VOTES);
+    is_found(RAFT_BUG_VOTE_BEFORE_SYNC, 1054, VOTES);
 }
 
 /* An entry of an earlier term must be counted, lost with its leader and overwritten. */
 static void entries_of_an_earlier_term_committed_by_count(void)
 {
-    is_found(RAFT_BUG_COMMIT_OLD_TERM, 125, COMPLETE);
+    is_found(RAFT_BUG_COMMIT_OLD_TERM, 174, COMPLETE);
 }
 
 static void entries_stored_without_a_look_at_the_one_before(void)
 {
-    is_found(RAFT_BUG_NO_LOG_MATCHING, 12, MACHINE);
+    is_found(RAFT_BUG_NO_LOG_MATCHING, 13, MACHINE);
 }
 
 static void a_vote_forgotten_at_a_restart(void)
 {
-    is_found(RAFT_BUG_FORGET_VOTE, 93, VOTES);
+    is_found(RAFT_BUG_FORGET_VOTE, 101, VOTES);
 }
 
 static void two_membership_changes_at_once(void)
@@ -73,12 +73,12 @@ static void two_membership_changes_at_once(void)
 
 static void entries_acknowledged_before_they_are_synced(void)
 {
-    is_found(RAFT_BUG_ACK_BEFORE_SYNC, 60, MACHINE);
+    is_found(RAFT_BUG_ACK_BEFORE_SYNC, 72, MACHINE);
 }
 
 static void a_snapshot_older_than_the_commit(void)
 {
-    is_found(RAFT_BUG_OLD_SNAPSHOT, 69, SNAPSHOT);
+    is_found(RAFT_BUG_OLD_SNAPSHOT, 148, SNAPSHOT);
 }
 
 static void damaged_entries_served(void)
@@ -88,7 +88,7 @@ static void damaged_entries_served(void)
 
 static void a_lost_tail_unnoticed(void)
 {
-    is_found(RAFT_BUG_NO_PROMISE, 61, COMPLETE);
+    is_found(RAFT_BUG_NO_PROMISE, 112, COMPLETE);
 }
 
 static void votes_without_comparing_logs(void)
@@ -98,17 +98,17 @@ static void votes_without_comparing_logs(void)
 
 static void a_delayed_entry_cuts_off_later_ones(void)
 {
-    is_found(RAFT_BUG_TRUNCATE_ON_OLD, 243, LIVENESS);
+    is_found(RAFT_BUG_TRUNCATE_ON_OLD, 524, LIVENESS);
 }
 
 static void acknowledgements_of_learners_counted(void)
 {
-    is_found(RAFT_BUG_COUNT_NON_MEMBERS, 1348, COMPLETE);
+    is_found(RAFT_BUG_COUNT_NON_MEMBERS, 1524, COMPLETE);
 }
 
 static void a_repeated_vote_counted_twice(void)
 {
-    is_found(RAFT_BUG_DOUBLE_COUNT_VOTE, 17, ELECTION);
+    is_found(RAFT_BUG_DOUBLE_COUNT_VOTE, 24, ELECTION);
 }
 
 static void votes_of_a_wiped_member_counted(void)
@@ -118,7 +118,7 @@ static void votes_of_a_wiped_member_counted(void)
 
 static void a_leader_that_ignores_a_later_term(void)
 {
-    is_found(RAFT_BUG_KEEP_OLD_TERM_LEADER, 3, ELECTION);
+    is_found(RAFT_BUG_KEEP_OLD_TERM_LEADER, 4, ELECTION);
 }
 
 /* A plan that fails is shortened, and still fails in the same way. */
@@ -127,7 +127,7 @@ static void a_failing_plan_is_shortened(void)
     struct raft_sim_options o = {.faults = RAFT_FAULT_ALL};
     struct raft_plan p;
     struct raft_result first, again;
-    raft_plan_make(&p, is_found(RAFT_BUG_NO_LOG_MATCHING, 12, MACHINE), &o);
+    raft_plan_make(&p, is_found(RAFT_BUG_NO_LOG_MATCHING, 13, MACHINE), &o);
     raft_bug = RAFT_BUG_NO_LOG_MATCHING;
     raft_plan_run(&p, &first, NULL);
     size_t before = p.action_count;
