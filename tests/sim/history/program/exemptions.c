@@ -61,6 +61,9 @@ static const struct exemption exemptions[] = {
      {"^(stream|update) [MG] .*'discard':'new'"}},
     {"removed-before-it-is-copied", ALLOWED, "^[ST] lost: ", "^update <S> .*'interest'",
      {COPIED ".*'discard':'new'"}},
+    /* A TTL ends in the origin and its full mirror at once. If the marker comes first, it evicts a message. */
+    {"marker-races-with-a-copys-ttl", ALLOWED, "^M state: /message/", "^tick.*M has new markers] \\[same last sequence]",
+     {CLUSTER, "^(stream|update) M .*'max_msgs':[1-9]", "^(stream|update) M .*'allow_msg_ttl':true", "Nats-TTL"}},
     /* The messages of two origins have no order among each other. */
     {"two-origins-interleave", ALLOWED, "^[GHR] state: /message", TWO_AT_ONCE ".*\\[same last sequence]", {"^stream T"}},
     {"two-origins-interleave", ALLOWED, "^[GHR] state: /message", TWO_AT_ONCE,
