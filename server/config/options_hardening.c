@@ -24,8 +24,8 @@ static const struct opt_key keys[] = {
            "Apply the mappings of a client's own account to its will, instead of the top-level ones."),
     SWITCH(charge_wills, "Count wills toward rate limits."),
     SWITCH(limit_consumers,
-           "Refuse `max_ack_pending: -1` under a limit, and count the consumers of leaf nodes' "
-           "mirrors and sources toward `max_consumers`."),
+           "Refuse `max_ack_pending: -1` under a limit, count the consumers of leaf nodes' mirrors and "
+           "sources toward `max_consumers`, and delete counted `direct` consumers on a former leader."),
 };
 #undef OPT_OWNER
 const struct opt_block opt_hardening_block = {OPT_KEYS("hardening", keys), OPT_IN_OPTIONS(hardening),
@@ -231,14 +231,14 @@ const char *opt_open_guard(const struct options *o, size_t i)
          mqtt = o->mqtt.l.port != 0; /* The users of JWTs are not known yet. */
     bool mappings = jwts, rates = rate_limit_applies(&o->rate_limit) || any_user(o, has_rate), quotas = false;
     const struct opt_jetstream_limits *server = &o->jetstream.limits;
+    bool has_peers = o->leafnodes.port != 0 || o->cluster.port != 0;
     bool consumer_limits = jwts || server->max_ack_pending > 0;
     for (size_t k = 0; k < o->account_count; k++) {
         const struct account_jetstream *js = &o->accounts[k].jetstream;
         mappings |= o->accounts[k].mapping_count > 0;
         rates |= rate_limit_applies(&o->accounts[k].rate);
         quotas |= js->enabled && (js->max_storage > 0 || js->max_memory > 0) && !js->max_bytes_required;
-        consumer_limits |=
-            js->enabled && (js->max_ack_pending > 0 || (js->max_consumers > 0 && o->leafnodes.port != 0));
+        consumer_limits |= js->enabled && (js->max_ack_pending > 0 || (js->max_consumers > 0 && has_peers));
     }
     const struct {
         bool open;
@@ -269,7 +269,7 @@ const char *opt_open_guard(const struct options *o, size_t i)
          "MQTT wills ignore the mappings of their account: set hardening.map_wills"},
         {!h->charge_wills && mqtt && rates, "MQTT wills pass the rate limits: set hardening.charge_wills"},
         {!h->limit_consumers && o->jetstream.enabled && consumer_limits,
-         "`max_ack_pending: -1` and the direct consumers of leaf nodes pass the limits on consumers: set "
+         "`max_ack_pending: -1` and some direct consumers pass the limits on consumers: set "
          "hardening.limit_consumers"},
         {o->proxy_protocol && o->proxy_senders.count == 0,
          "any client can choose its address with a PROXY header: set proxy_protocol_from"},

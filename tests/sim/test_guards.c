@@ -72,8 +72,8 @@ static void test_each_open_guard_gets_a_warning(void)
     const char *all = warnings_of(
         LISTEN JETSTREAM
         "prof_port: 6060, http: 8222\ncluster { name: c, port: 6222, routes: [\"nats://h:1\"] }\n" ACCOUNT(
-            "jetstream {max_file: 1M}", ""));
-    CU_ASSERT(strstr(all, "prof_host") && strstr(all, "http_local_only") &&
+            "jetstream {max_file: 1M, max_consumers: 5}", ""));
+    CU_ASSERT(strstr(all, "limit_consumers") && strstr(all, "prof_host") && strstr(all, "http_local_only") &&
               strstr(all, "max_bytes_required"));
 }
 
@@ -447,6 +447,65 @@ static void test_direct_consumers_give_way_in_a_full_clustered_stream(void)
         CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.INFO.M", "", "\"messages\":5,"));
         rig_close(&rig);
     }
+}
+
+enum lead_change { BY_STEP_DOWN, BY_PARTITION, BY_STOP, BY_CRASH, LEAD_CHANGES };
+
+/* Takes the lead of S from server 1 and gives it to server 2. */
+static void change_lead(struct cluster_rig *rig, enum lead_change how)
+{
+    if (how == BY_PARTITION) {
+        rig_isolate(rig, 1, true);
+        rig_run(rig, 30 * RIG_SECOND);
+        rig_isolate(rig, 1, false);
+    } else if (how != BY_STEP_DOWN) {
+        (how == BY_STOP ? rig_stop : rig_kill)(rig, 1);
+        rig_start(rig, 1);
+    }
+    rig_run(rig, 20 * RIG_SECOND);
+    CU_ASSERT_FATAL(rig_lead(rig, 2));
+}
+
+/* Fills max_consumers with direct consumers under two leaders, and returns how many of them deliver. */
+static size_t readers_after(enum lead_change how, bool hardened)
+{
+    static const char direct[] = ",\"direct\":true,\"inactive_threshold\":600000000000";
+    struct cluster_rig rig;
+    rig_open(&rig, 1, 3, "");
+    rig.more = hardened ? "hardening { limit_consumers: true }" : NULL;
+    for (unsigned i = 0; i < rig.count; i++) {
+        rig_stop(&rig, i);
+        rig_start(&rig, i);
+    }
+    CU_ASSERT_FATAL(rig_await(
+        &rig, 0, "$JS.API.STREAM.CREATE.S",
+        "{\"name\":\"S\",\"subjects\":[\"s.>\"],\"num_replicas\":3,\"max_consumers\":30}", "created"));
+    CU_ASSERT_FATAL(rig_lead(&rig, 1));
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.CREATE.M", "{\"name\":\"M\",\"mirror\":{\"name\":\"S\"}}",
+                         "created"));
+    struct sim_client *reader = rig_client(&rig, 0, false);
+    sim_client_send(reader, "SUB reader 2\r\n");
+    rig_run(&rig, RIG_SECOND);
+    CU_ASSERT(adds_reader(&rig, ",\"num_replicas\":3,\"inactive_threshold\":600000000000"));
+    for (int leader = 0; leader < 2; leader++) {
+        if (leader > 0)
+            change_lead(&rig, how);
+        for (int i = 1; i <= 30; i++)
+            CU_ASSERT_EQUAL(adds_reader(&rig, direct), i < 30);
+    }
+    CU_ASSERT(rig_publish(&rig, 0, 1, 1, 1, 16));
+    rig_run(&rig, RIG_SECOND);
+    size_t readers = occurrences(sim_client_text(reader), "message-");
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.STREAM.INFO.M", "", "\"messages\":1,"));
+    rig_close(&rig);
+    return readers;
+}
+
+static void test_a_hardened_former_leader_deletes_direct_consumers(void)
+{
+    CU_ASSERT_EQUAL(readers_after(BY_STEP_DOWN, false), 59);
+    for (enum lead_change how = 0; how < LEAD_CHANGES; how++)
+        CU_ASSERT_EQUAL(readers_after(how, true), 30);
 }
 
 static void test_a_reload_withdraws_a_dead_letter_subject(void)
@@ -975,6 +1034,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_dead_letters_of_another_domain_get_a_warning),
     UNIT_TEST(test_the_limits_on_consumers_can_be_made_to_hold),
     UNIT_TEST(test_direct_consumers_give_way_in_a_full_clustered_stream),
+    UNIT_TEST(test_a_hardened_former_leader_deletes_direct_consumers),
     UNIT_TEST(test_a_reload_withdraws_a_dead_letter_subject),
     UNIT_TEST(test_withheld_messages_are_counted_and_logged_once),
     UNIT_TEST(test_a_flood_is_summarized),

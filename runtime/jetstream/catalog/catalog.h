@@ -183,6 +183,9 @@ bool meta_consumer_is_public(const struct meta_consumer *);
 bool meta_consumer_is_counted(const struct meta_consumer *);
 /* Returns the newest direct consumer that counts, if the stream exceeds max_consumers. Otherwise NULL. */
 struct meta_consumer *meta_surplus_consumer(const struct meta_stream *);
+/* Returns whether a former leader of the stream must delete it, because the next leader cannot count it: it
+ * is direct, it counts, and hardening.limit_consumers is set. */
+bool meta_consumer_ends_with_lead(const struct meta_consumer *);
 /* Returns whether a leaf node counts as a client for JS_COUNTED_KEY (hardening.limit_consumers). */
 bool meta_charges_leaf_nodes(const struct meta_stream *);
 

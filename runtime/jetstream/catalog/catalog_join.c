@@ -96,6 +96,12 @@ struct meta_consumer *meta_surplus_consumer(const struct meta_stream *s)
     return newest != NULL && count_public(s, true) > (uint64_t)most ? newest : NULL;
 }
 
+bool meta_consumer_ends_with_lead(const struct meta_consumer *c)
+{
+    return c->stream->account->meta->options.limits.limit_consumers && c->config.direct &&
+           is_marked(&c->config);
+}
+
 bool meta_charges_leaf_nodes(const struct meta_stream *s)
 {
     return s->account->meta->options.limits.limit_consumers;

@@ -200,7 +200,7 @@ void js_clustered_task(void *node, struct js_task *t)
     switch (t->kind) {
     case JS_CONSUMER_CREATE:
     case JS_CONSUMER_UPDATE:
-        if (t->consumer_config.direct) { /* It stays on this server, also after a change of the leader. */
+        if (t->consumer_config.direct) { /* It gets no assignment, and runs on this server only. */
             struct hosted_stream *h = js_node_hosted(n, t->account, t->stream);
             if (h != NULL && atomic_load(&h->hands_over) && !hosted_stream_leads(h))
                 js_task_end(n, t, JS_ERR_CLUSTER_NOT_AVAIL);

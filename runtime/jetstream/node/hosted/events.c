@@ -30,6 +30,30 @@ bool js_delete_local_consumer(struct js_account *a, struct meta_consumer *c, enu
     return true;
 }
 
+static void delete_direct_consumers(struct js_account *a, slice stream, const struct js_args *none)
+{
+    const struct meta_stream *s = js_node_listed(a->node, a->account->name, stream);
+    (void)none;
+    if (s == NULL || names_get(&a->streams, stream) == NULL)
+        return;
+    for (size_t i = s->consumers.count; i-- > 0;) {
+        struct meta_consumer *c = s->consumers.items[i].value;
+        if (!meta_consumer_ends_with_lead(c))
+            continue;
+        bool deleted = js_delete_local_consumer(a, c, JS_REMOVAL_REQUESTED);
+        log_limited_key(a->node->options.log, LOG_WRN, a->account->name,
+                        "JetStream %s a direct consumer of '%.*s > %.*s', which this server no longer leads "
+                        "(hardening.limit_consumers)",
+                        deleted ? "deletes" : "has no memory to delete", LOG_SLICE(a->account->name),
+                        LOG_SLICE(stream));
+    }
+}
+
+void js_event_lead_lost(const struct hosted_stream *h)
+{
+    js_call_api(h->js_account, h->name, delete_direct_consumers, (struct js_args){0});
+}
+
 /* Returns whether the server itself keeps clients out, so that their absence proves nothing. */
 static bool refuses_clients(const struct js_node *n)
 {

@@ -167,6 +167,9 @@ void js_event_batch_abandoned(void *hosted_stream, slice batch, const char *reas
 /* Starts the deletion of a consumer that has passed its inactive_threshold. The consumer is closed in a later
  * turn. In a cluster the meta leader decides, unless it is a direct consumer. */
 void js_event_consumer_inactive(void *hosted_consumer);
+/* Starts the deletion of the consumers for which meta_consumer_ends_with_lead() holds. Call it after
+ * hosted_stream_publish_role(), so that the API loop admits no further ones. */
+void js_event_lead_lost(const struct hosted_stream *);
 /* [API loop] Deletes a consumer that has no assignment, and frees its entry. Its stream must be hosted here.
  * Returns false on allocation failure, and then changes nothing. */
 bool js_delete_local_consumer(struct js_account *, struct meta_consumer *, enum js_removal_reason);

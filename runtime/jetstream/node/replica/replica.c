@@ -475,6 +475,7 @@ static void stop_serving(struct replica *r)
     reads_lead(&r->reads, false);
     hosted_stream_resubscribe(h);
     hosted_source_close(h);
+    js_event_lead_lost(h);
 }
 
 static void start_serving(struct replica *r, int64_t now)
