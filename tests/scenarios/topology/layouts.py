@@ -7,11 +7,13 @@ servers have found each other. With `replicas` above 1 the proxy creates every s
 import copy
 import json
 import socket
+import time
 
 from conf import Unsupported, is_on
 from node import Node
 
 ROUTES_PER_PEER = 4  # the default pool of three, and the system account's own route
+GO_STATISTICS_DELAY = 1  # seconds for which a Go server may hold back its statistics after a peer has connected
 
 
 def with_own_store(config, node):
@@ -38,6 +40,7 @@ class Cluster:
     """Three servers with routes."""
     operator = domain = None
     replicas = 3
+    is_go = False
 
     def __init__(self, name, config):
         self.jetstream = is_on(config.get("jetstream"))
@@ -65,11 +68,12 @@ class Cluster:
 
     def activate(self):
         """Does what must happen between the forming of the topology and its first client."""
+        if self.is_go and self.jetstream:  # A Go meta leader refuses a stream without its peers' statistics.
+            time.sleep(GO_STATISTICS_DELAY)
 
 
 class OperatorCluster(Cluster):
     """Three servers in operator mode. All accounts but the system account are pushed while the servers run."""
-    is_go = False
     admin = None  # a connection to the system account; it stays open, so that scenarios do not see its end in the log
 
     def configure(self, config):

@@ -61,7 +61,7 @@ def main():
         signal.signal(number, lambda received, _frame: signals.append(received))
 
     layout = LAYOUTS[topology](name, read_config(path))
-    if topology == "operator":
+    if topology != "leaf":
         layout.is_go = b"midge" not in subprocess.check_output([program, "--version"])
     nodes = layout.nodes
     layout.configure(read_config(path))
