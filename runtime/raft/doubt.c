@@ -188,8 +188,11 @@ void raft_doubt_added(struct raft *r, uint64_t index, bool live)
  * then learns that it has caught up, and counts it for nothing. A group that boots counts every server. */
 bool raft_may_acknowledge(const struct raft *r, uint64_t index)
 {
+    /* A learner holds its commit index back. Without a snapshot, the members at that index would be those of
+     * its assignment, which includes it. */
+    uint64_t committed = r->learner && r->hcommit > r->commit ? r->hcommit : r->commit;
     return !r->forgot_vote || (index == r->log.last && raft_boot(r) == 0 && !raft_is_member(r, r->cfg.id) &&
-                               !raft_is_member_settled(r, r->cfg.id));
+                               !raft_membership_has(raft_members_at(&r->members, committed), r->cfg.id));
 }
 
 void raft_ask_all(struct raft *r)

@@ -282,6 +282,52 @@ static bool has_consumer(void)
                   "num_pending") != NULL;
 }
 
+/* ---- beside a dead server ---- */
+
+static bool has_ended(const char *info)
+{
+    return strstr(info, "\"leader\":") != NULL && strstr(info, "\"desired\"") == NULL &&
+           2 * count_of(info, "\"current\":false") <= count_of(info, "\"peer\":");
+}
+
+static bool change_has_ended(void)
+{
+    return has_ended(request(false, STREAM_INFO, "")) && has_ended(request(false, CONSUMER_INFO, ""));
+}
+
+static bool is_deleted(void)
+{
+    return strstr(request(false, "$JS.API.STREAM.DELETE.S", ""), "\"err_code\":10059") != NULL;
+}
+
+/* While the groups have a quorum, no change may wait for a dead replica. Half of the runs use a new stream,
+ * whose groups have no snapshot. */
+static void change_beside_a_dead_replica(void)
+{
+    unsigned order[RIG_SERVERS_MAX];
+    if (below(2) == 0) {
+        await(is_deleted, "the stream's deletion");
+        await(is_created, "a new stream");
+        await(has_consumer, "a new consumer");
+        await(is_settled, "their groups");
+    }
+    unsigned replicas = rig_replicas(&g.rig, 0, order);
+    if (replicas < 3 ||
+        event_apply_any(&g.site, EVENT_BIT(EVENT_KILL), order[below(replicas)], "S") != EVENT_APPLIED)
+        return;
+    rig_run(&g.rig, 20 * RIG_SECOND);
+    for (unsigned i = 0; i < 6 && g.violation[0] == '\0'; i++) {
+        char peer[32];
+        snprintf(peer, sizeof peer, "{\"peer\":\"s%u\"}", below(SERVERS) + 1);
+        if (below(2) == 0)
+            configure("$JS.API.STREAM.UPDATE.S");
+        else
+            request(false, "$JS.API.STREAM.PEER.EVACUATE.S", peer);
+        rig_run(&g.rig, RIG_SECOND);
+        await(change_has_ended, "a change beside a dead replica");
+    }
+}
+
 const char *resize_sim(uint64_t seed, FILE *log)
 {
     static const char *const retentions[] = {"workqueue", "limits", "workqueue", "interest"};
@@ -296,6 +342,8 @@ const char *resize_sim(uint64_t seed, FILE *log)
     for (unsigned i = 0; i < STEPS && g.violation[0] == '\0'; i++)
         step();
     check();
+    if (g.violation[0] == '\0')
+        change_beside_a_dead_replica();
     rig_close(&g.rig);
     return g.violation[0] != '\0' ? g.violation : NULL;
 }
