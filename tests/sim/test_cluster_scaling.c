@@ -424,6 +424,89 @@ static void a_stream_created_again_with_one_replica_serves(void)
     }
 }
 
+static void assert_settled(unsigned server)
+{
+    rig_run(&rig, 20 * RIG_SECOND);
+    expect(server, STREAM_INFO, "", "\"leader\"");
+    CU_ASSERT_PTR_NULL(strstr(rig.reply, "\"desired\""));
+    expect(server, CONSUMER_INFO, "", "\"leader\"");
+    CU_ASSERT_PTR_NULL(strstr(rig.reply, "\"desired\""));
+    CU_ASSERT_PTR_NULL(strstr(rig.reply, "\"offline\""));
+}
+
+/* With `limits` retention, a consumer that is not durable has one replica. */
+static void a_consumer_shrinks_to_an_online_server(void)
+{
+    for (unsigned down = 0; down < 3; down++) {
+        unsigned up = (down + 1) % 3;
+        rig_open(&rig, 1, 3, "");
+        CU_ASSERT_FATAL(rig_create(&rig, up, "\"num_replicas\":3,\"retention\":\"interest\""));
+        expect(up, CONSUMER_PUT,
+               "{\"stream_name\":\"S\",\"config\":{\"name\":\"C\",\"inactive_threshold\":3600000000000}}",
+               "num_pending");
+        rig_kill(&rig, down);
+        rig_run(&rig, 20 * RIG_SECOND);
+        expect(up, STREAM_UPDATE, STREAM("limits", 3), "created");
+        assert_settled(up);
+        rig_close(&rig);
+    }
+}
+
+/* The meta leader chooses at random, so the test repeats the change. */
+static void a_consumer_grows_onto_an_online_server(void)
+{
+    for (uint64_t seed = 1; seed <= 12; seed++) {
+        rig_open(&rig, seed, 3, "");
+        CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3"));
+        rig_kill(&rig, 2);
+        rig_run(&rig, 20 * RIG_SECOND);
+        expect(0, CONSUMER_PUT, CONSUMER(1), "num_pending");
+        send_change(0, CONSUMER_PUT, CONSUMER(2));
+        assert_settled(0);
+        CU_ASSERT_EQUAL(count_of(rig.reply, "\"peer\":"), 1);
+        rig_close(&rig);
+    }
+}
+
+/* A learner of a group without a snapshot gets the whole log instead. */
+static void unused_groups_grow_beside_a_dead_member(void)
+{
+    for (unsigned messages = 0; messages <= 1; messages++) {
+        rig_open(&rig, 1, 5, "");
+        CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3"));
+        expect(0, CONSUMER_PUT, CONSUMER(0), "num_pending");
+        CU_ASSERT(messages == 0 || rig_publish(&rig, 0, 1, messages, 1, 16));
+        CU_ASSERT_EQUAL_FATAL(rig_replicas(&rig, 0, order), 3);
+        rig_kill(&rig, order[2]);
+        rig_run(&rig, 20 * RIG_SECOND);
+        expect(order[4], EVACUATE, peer(order[1]), "\"success\":true");
+        rig_run(&rig, 20 * RIG_SECOND);
+        rig_kill(&rig, order[1]);
+        rig_run(&rig, 20 * RIG_SECOND);
+        CU_ASSERT(rig_expect(&rig, order[4], "s.1", "", "\"seq\""));
+        CU_ASSERT(rig_expect(&rig, order[4], CONSUMER_INFO, "", "\"leader\""));
+        CU_ASSERT_PTR_NULL(strstr(rig.reply, "\"desired\""));
+        rig_close(&rig);
+    }
+}
+
+static void a_consumer_follows_its_stream_to_an_online_server(void)
+{
+    for (uint64_t seed = 1; seed <= 12; seed++) {
+        rig_open(&rig, seed, 5, "");
+        CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3"));
+        CU_ASSERT_EQUAL_FATAL(rig_replicas(&rig, 0, order), 3);
+        unsigned client = order[4];
+        rig_kill(&rig, order[2]);
+        rig_run(&rig, 20 * RIG_SECOND);
+        expect(client, CONSUMER_PUT, CONSUMER(1), "\"leader\":\"s");
+        unsigned host = (unsigned)(strstr(rig.reply, "\"leader\":\"s")[strlen("\"leader\":\"s")] - '1');
+        expect(client, EVACUATE, peer(host), "\"success\":true");
+        assert_settled(client);
+        rig_close(&rig);
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(an_evacuation_during_a_scale_down_needs_a_replacement),
     UNIT_TEST(a_leader_that_removed_itself_can_lead_again),
@@ -439,5 +522,9 @@ static const struct unit_test tests[] = {
     UNIT_TEST(an_exhaustion_after_the_raised_limit_holds),
     UNIT_TEST(a_server_that_missed_its_removal_is_unhealthy),
     UNIT_TEST(a_stream_created_again_with_one_replica_serves),
+    UNIT_TEST(a_consumer_shrinks_to_an_online_server),
+    UNIT_TEST(a_consumer_grows_onto_an_online_server),
+    UNIT_TEST(unused_groups_grow_beside_a_dead_member),
+    UNIT_TEST(a_consumer_follows_its_stream_to_an_online_server),
 };
 UNIT_MAIN("faults while a stream or a consumer is scaled", tests)

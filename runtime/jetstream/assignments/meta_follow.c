@@ -75,17 +75,23 @@ static bool is_on_target(const struct follow *w, const struct stand *s)
     return s->kept.count == s->goal->count && s->kept.count == size && !s->lost;
 }
 
-/* Those that stay, then others of the stream: who has the data goes first. */
+/* Chooses the consumer's servers: those that it has, then others of the stream, first those with its data.
+ * Among equals an offline server comes last, because the change would wait for it. */
 static struct peer_set new_peers(const struct follow *w, const struct stand *s)
 {
     struct peer_set home = s->kept, rest = w->target, second = {0};
     const struct codec_json_strings *members = &w->stream->group.desired.members;
     if (consumer_needs_midge(&s->consumer->config))
         placement_keep_midge(&w->lead->placement_view, &rest);
+    for (size_t i = 0; i < s->kept.count && home.count > s->wanted; i++) {
+        if (!placement_online(&w->lead->placement_view, s->kept.ids[i]))
+            peer_set_remove(&home, s->kept.ids[i]);
+    }
+    placement_avoid_lame_ducks(&w->lead->placement_view, &home, s->wanted);
     while (home.count > s->wanted)
         home.count--;
     while (home.count < s->wanted && rest.count > 0) {
-        slice id = rest.ids[placement_random(&w->lead->placement_view, rest.count)];
+        slice id = placement_pick(&w->lead->placement_view, &rest);
         peer_set_remove(&rest, id);
         if (members->count == 0 || has(members, id))
             peer_set_add(&home, id);
@@ -172,21 +178,19 @@ bool lead_move_consumers(struct meta_lead *l, const struct stream_assignment *st
 
 /* ---- one server of one consumer ---- */
 
-/* Somebody else of the stream's, who is up if anybody is; empty: there is none. */
+/* Returns another server of the stream, an online one if possible, or an empty slice if there is none. */
 static slice successor(struct placement_state *placement_view, const struct stream_assignment *stream,
                        const struct consumer_config *c, const struct peer_set *stay, slice peer)
 {
-    struct peer_set all, online = {0}, offline = {0};
+    struct peer_set all, others = {0};
     lead_stream_target(stream, &all);
     if (consumer_needs_midge(c))
         placement_keep_midge(placement_view, &all);
     for (size_t i = 0; i < all.count; i++) {
         if (!slice_eq(all.ids[i], peer) && !peer_set_has(stay, all.ids[i]))
-            peer_set_add(placement_online(placement_view, all.ids[i]) ? &online : &offline, all.ids[i]);
+            peer_set_add(&others, all.ids[i]);
     }
-    placement_avoid_lame_ducks(placement_view, &online, 1);
-    const struct peer_set *from = online.count > 0 ? &online : &offline;
-    return from->count == 0 ? SLICE_EMPTY : from->ids[placement_random(placement_view, from->count)];
+    return placement_pick(placement_view, &others);
 }
 
 bool lead_replace_in_consumer(struct meta_lead *l, const struct stream_assignment *stream,

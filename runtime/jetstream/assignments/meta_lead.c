@@ -103,20 +103,6 @@ struct stream_assignment lead_assignment_for(const struct meta_request *req)
 
 /* ---- where a stream goes ---- */
 
-/* Returns a random one of the available servers, or else of the online ones, or else of all. */
-static slice choose_preferred(struct placement_state *s, const struct peer_set *ids)
-{
-    struct peer_set online = {0};
-    for (size_t i = 0; i < ids->count; i++) {
-        if (placement_online(s, ids->ids[i]))
-            peer_set_add(&online, ids->ids[i]);
-    }
-    placement_avoid_lame_ducks(s, &online, 1);
-    if (online.count == 0)
-        online = *ids;
-    return online.count == 0 ? SLICE_EMPTY : online.ids[placement_random(s, online.count)];
-}
-
 /* Fills `out` with the clusters that a stream without a placement may go to, the nearest first. A client of a
  * cluster without JetStream may use any other, even if its server has not named them. */
 static void clusters_for(const struct placement_state *placement_view, const struct client_info *client,
@@ -162,7 +148,7 @@ bool lead_place_stream(struct meta_lead *l, const struct meta_request *req, cons
         if (!placement_choose(placement_view, &request, &d->peers, &why))
             continue;
         d->group.cluster = request.cluster;
-        d->group.preferred = choose_preferred(placement_view, &d->peers);
+        d->group.preferred = placement_pick(placement_view, &d->peers);
         regroup_name(d, 'S', d->peers.count, placement_view);
         return true;
     }
@@ -308,7 +294,7 @@ bool lead_place_consumer(struct meta_lead *l, const struct stream_assignment *s,
         if (!s->group.has_desired || members.peers.count == 0 || asset_group_has(&members, d->peers.ids[i]))
             peer_set_add(&ready, d->peers.ids[i]);
     }
-    d->group.preferred = choose_preferred(placement_view, &ready);
+    d->group.preferred = placement_pick(placement_view, &ready);
     regroup_name(d, 'C', d->peers.count, placement_view);
     return true;
 }

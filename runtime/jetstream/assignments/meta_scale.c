@@ -291,7 +291,7 @@ static bool grow_consumer(struct meta_lead *l, const struct stream_assignment *s
     if (stream.count < replicas)
         return placement_refuse_settings(f);
     while (peers.count < replicas && stream.count > 0) {
-        slice id = stream.ids[placement_random(&l->placement_view, stream.count)];
+        slice id = placement_pick(&l->placement_view, &stream);
         peer_set_remove(&stream, id);
         peer_set_add(&peers, id);
     }

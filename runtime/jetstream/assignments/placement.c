@@ -95,6 +95,19 @@ size_t placement_random(struct placement_state *s, size_t n)
     return n == 0 ? 0 : (size_t)(s->seed >> 33) % n;
 }
 
+slice placement_pick(struct placement_state *s, const struct peer_set *ids)
+{
+    struct peer_set online = {0};
+    for (size_t i = 0; i < ids->count; i++) {
+        if (placement_online(s, ids->ids[i]))
+            peer_set_add(&online, ids->ids[i]);
+    }
+    placement_avoid_lame_ducks(s, &online, 1);
+    if (online.count == 0)
+        online = *ids;
+    return online.count == 0 ? SLICE_EMPTY : online.ids[placement_random(s, online.count)];
+}
+
 /* ---- may it be this one? ---- */
 
 static bool has_tag(const struct js_peer *p, slice tag)

@@ -64,6 +64,9 @@ bool placement_knows_settings(const struct placement_state *, slice id);
 void placement_keep_midge(const struct placement_state *, struct peer_set *);
 /* Returns a pseudo-random number below `n`, or 0 if `n` is 0. */
 size_t placement_random(struct placement_state *, size_t n);
+/* Returns a random one of the available servers, or else of the online ones, or else of all. Returns an empty
+ * slice for an empty set. */
+slice placement_pick(struct placement_state *, const struct peer_set *);
 
 struct asset_count {
     slice id; /* of a server */
