@@ -79,6 +79,26 @@ static void save_removal(struct tier *t, struct byte_buf *record)
     t->options.hooks.ready(t->options.hooks.ctx); /* A reader may wait for what has gone. */
 }
 
+static struct byte_buf cut_record(struct tier *t, slice filter, uint64_t below)
+{
+    struct byte_buf record = tier_record_begin(&t->manifest, TIER_CUT);
+    buf_counted(&record, filter);
+    buf_uv(&record, below);
+    return record;
+}
+
+/* A limit's cuts are saved lazily, because the limit or the Raft log repeats them after a crash. The limit
+ * does not once a local removal has made room. An empty cut holds the watermark back until they are saved. */
+static void save_earlier_cuts(struct tier *t)
+{
+    if (t->view.replicated || !has_unsaved(t) || t->manifest.count == 0 ||
+        (t->limits.max_msgs <= 0 && t->limits.max_bytes <= 0))
+        return;
+    struct byte_buf record = cut_record(t, SLICE_EMPTY, 1);
+    tier_save_record(t, record.failed ? SLICE_EMPTY : buf_view(&record), SAVE_REMOVAL);
+    buf_free(&record);
+}
+
 /* The result is exact after tier_prepare_remove. */
 static bool may_be_live(const struct tier_segment *s, uint64_t seq)
 {
@@ -121,6 +141,8 @@ static enum store_rc op_remove(struct store *store, uint64_t seq, enum store_rem
         save_removal(t, &(struct byte_buf){0});
     /* An erase also takes a removed message out of its object. Without the index, a replica cannot tell. */
     bool is_live = s != NULL && may_be_live(s, seq);
+    if (!is_live && rc == STORE_OK && *removed)
+        save_earlier_cuts(t);
     if (s == NULL || !is_gone || (!is_live && !erase))
         return rc;
     if (!manifest_remove(&t->manifest, s, seq))
@@ -156,11 +178,11 @@ static enum store_rc op_purge(struct store *s, slice filter, uint64_t below, uin
     if (changes || tier_may_be_torn(t)) /* The purge may take the replacements of an earlier one. */
         t->purged_after = local_state(t).last;
     if (changes) {
-        struct byte_buf record = tier_record_begin(m, TIER_CUT);
-        buf_counted(&record, filter);
-        buf_uv(&record, below);
+        struct byte_buf record = cut_record(t, filter, below);
         c->count += before - m->remote_msgs;
         save_removal(t, &record);
+    } else {
+        save_earlier_cuts(t);
     }
     return rc;
 }
