@@ -141,6 +141,8 @@ static const struct exemption exemptions[] = {
     /* Each consumer that ends with its replica doubles the copy's heartbeat timeout, as a narrow link does. */
     {"copy-waits-for-its-origin", ALLOWED, "^[MG] state: /message", "\\[<S> is detached]",
      {"(event S (replace_peer|move|evacuate)(.|\n)*){4}"}},
+    {"copy-waits-for-its-origin", ALLOWED, "^[MG] state: /message is null", "\\[<S> is detached]",
+     {CLUSTER, "(event S (kill|power_cut)(.|\n)*){5}"}},
     /* As in the Go server, each update of a mirror takes this field from its origin. */
     {"mirror-direct-follows-the-origin", ALLOWED, "^M state: /config/mirror_direct",
      "^event M (restore|scale|move|cancel_move)", {NULL}},
