@@ -188,6 +188,9 @@ static const struct exemption exemptions[] = {
     {"inactivity-has-no-exact-end", ALLOWED, "^[SD] state: ", "^tick", {INACTIVITY, "expire_after"}},
     {"inactivity-has-no-exact-end", ALLOWED, "^. state: ", "^tick",
      {"^consumer <S>.* .*" INACTIVITY, "^fetch <S>|" EVENT, "<S> .*'interest'|" COPIED}},
+    /* It can end during a publish, and only in the reference, which had no restart. */
+    {"inactivity-has-no-exact-end", ALLOWED, "^S state: /message is .*, not null", "^publish S.*S removed a new.*subject has more",
+     {"^consumer S.* .*" INACTIVITY "(.|\n)*\ntick", "^fetch S(.|\n)*(kill|power_cut)", "S .*'interest'"}},
     /* A mirror, which may reply to a direct get, stores a message without these headers. */
     {"mirror-strips-headers", ALLOWED, "^S reply: /[0-9]+/Nats-(Batch|Expected)", "^direct", {"^stream M"}},
     /* As in the Go server, it replies from what it holds, and learns nothing of its origin's removals. */
