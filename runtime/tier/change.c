@@ -87,8 +87,9 @@ static struct byte_buf cut_record(struct tier *t, slice filter, uint64_t below)
     return record;
 }
 
-/* A limit's cuts are saved lazily, because the limit or the Raft log repeats them after a crash. The limit
- * does not once a local removal has made room. An empty cut holds the watermark back until they are saved. */
+/* Makes the reply to a local removal wait until tier.db has the earlier evictions by max_msgs and max_bytes.
+ * Those are saved lazily. After a crash the limits would not repeat them, because the removal has made room;
+ * only a Raft log would. The record is a cut that removes nothing and holds the durable watermark back. */
 static void save_earlier_cuts(struct tier *t)
 {
     if (t->view.replicated || !has_unsaved(t) || t->manifest.count == 0 ||

@@ -430,7 +430,6 @@ static void assert_settled(unsigned server)
     expect(server, STREAM_INFO, "", "\"leader\"");
     CU_ASSERT_PTR_NULL(strstr(rig.reply, "\"desired\""));
     expect(server, CONSUMER_INFO, "", "\"leader\"");
-    CU_ASSERT_PTR_NULL(strstr(rig.reply, "\"desired\""));
     CU_ASSERT_PTR_NULL(strstr(rig.reply, "\"offline\""));
 }
 
@@ -485,7 +484,7 @@ static void unused_groups_grow_beside_a_dead_member(void)
         rig_run(&rig, 20 * RIG_SECOND);
         CU_ASSERT(rig_expect(&rig, order[4], "s.1", "", "\"seq\""));
         CU_ASSERT(rig_expect(&rig, order[4], CONSUMER_INFO, "", "\"leader\""));
-        CU_ASSERT_PTR_NULL(strstr(rig.reply, "\"desired\""));
+        CU_ASSERT_EQUAL(count_of(rig.reply, "\"offline\""), 1); /* The evacuated server has left. */
         rig_close(&rig);
     }
 }

@@ -188,7 +188,7 @@ static const struct exemption exemptions[] = {
     {"inactivity-has-no-exact-end", ALLOWED, "^[SD] state: ", "^tick", {INACTIVITY, "expire_after"}},
     {"inactivity-has-no-exact-end", ALLOWED, "^. state: ", "^tick",
      {"^consumer <S>.* .*" INACTIVITY, "^fetch <S>|" EVENT, "<S> .*'interest'|" COPIED}},
-    /* It can end during a publish, and only in the reference, which had no restart. */
+    /* An inactive consumer can end during a publish in the reference alone, which had no restart. */
     {"inactivity-has-no-exact-end", ALLOWED, "^S state: /message is .*, not null", "^publish S.*S removed a new.*subject has more",
      {"^consumer S.* .*" INACTIVITY "(.|\n)*\ntick", "^fetch S(.|\n)*(kill|power_cut)", "S .*'interest'"}},
     /* A mirror, which may reply to a direct get, stores a message without these headers. */
