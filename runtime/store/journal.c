@@ -233,6 +233,13 @@ static bool has_remains(const struct leftover *l, size_t at)
            get_u16(s.ptr + 6) <= JOURNAL_KINDS;
 }
 
+/* Returns the rest of `s` from the first possible entry, judged by the low byte of its generation. */
+static slice skip_to_generation(slice s, uint64_t generation)
+{
+    const uint8_t *found = s.len < ENTRY_HEAD ? NULL : memchr(s.ptr + 8, (uint8_t)generation, s.len - 8);
+    return found == NULL ? SLICE_EMPTY : slice_from(s, (size_t)(found - 8 - s.ptr));
+}
+
 /* Valid entries after an invalid one belong to a torn group, or follow damage. They are not repeated. Three
  * kinds state what was durable before they were written, so they still cancel earlier entries. Otherwise an
  * old removal could hit the stream that has the name now, or old bytes a block that was rewritten. */
@@ -244,7 +251,7 @@ static int read_past_damage(struct journal *j, const struct leftover *l, slice s
     int rc = 0;
     make_salt(salt, generation);
     const struct hash_key key = key_of(salt);
-    while (rc == 0 && s.len >= ENTRY_HEAD + STORE_SUM_SIZE) {
+    while (rc == 0 && (s = skip_to_generation(s, generation)).len >= ENTRY_HEAD + STORE_SUM_SIZE) {
         size_t n = get_u64(s.ptr + 8) == generation ? read_entry(s, &key, generation, &e) : 0;
         j->torn |= n > 0;
         j->damaged |= n > 0 && (get_u32(s.ptr + 20) & OPENS_GROUP) != 0;
