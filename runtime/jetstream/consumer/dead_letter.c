@@ -493,12 +493,13 @@ void dead_letters_run(struct consumer *c, int64_t now, unsigned budget)
         queue_marked(c);
     while (d->flight_count > 0 && d->flights[0].deadline <= now)
         fail(c, d->flights[0].seq, "no stream acknowledged the copy within 5s", now);
-    bool readable = true;
-    for (uint64_t seq; readable && budget > 0 && (seq = next_to_send(d, now)) > 0; budget--)
-        readable = send_copy(c, seq, now);
+    /* A consumer whose creation fails on the disk must leave no dead letter. */
+    bool can_send = consumer_store_is_created(c->store);
+    for (uint64_t seq; can_send && budget > 0 && (seq = next_to_send(d, now)) > 0; budget--)
+        can_send = send_copy(c, seq, now);
     if (d->flight_count > 0)
         run_at(c, d->flights[0].deadline);
-    if (!readable || d->incomplete) /* consumer_fetched comes earlier, unless the stream's replica lags */
+    if (!can_send || d->incomplete) /* consumer_fetched comes earlier, unless the stream's replica lags */
         run_at(c, now + BACKOFF_MIN);
     else if (budget == 0)
         run_at(c, CONSUMER_NOW);

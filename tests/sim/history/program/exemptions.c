@@ -248,9 +248,6 @@ static const struct exemption exemptions[] = {
     /* The removal of what a failed creation has left cannot be made durable either. */
     {"failed-creation-comes-back", DEFECT, "^. unhealthy: the list of streams.*'<S>'", CRASH,
      {"^stream <S> .*during failing_disk.*inconclusive"}},
-    /* A new consumer runs before its files are durable. */
-    {"dead-letter-of-a-failed-consumer", DEFECT, "^S.C. state:  is null",
-     "^consumer <C> .*expire_after.*during failing_disk.*inconclusive.*it has changed D", {NULL}},
     /* The finished jobs that a deleted copier has kept stay until the next sweep. */
     {"deleted-copier-keeps-jobs", DEFECT, "^. state: /message", EVENT "|^delete [MG].*\\[subject has more]",
      {"<S> .*'workqueue'", "^consumer <S>.*'sourcing':true(.|\n)*drop <S>|^delete [MGH]|^update G .*'sources':\\[]"}},
