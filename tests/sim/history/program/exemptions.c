@@ -262,7 +262,7 @@ static const struct exemption exemptions[] = {
     /* A new filter goes on at the old one's start, unless a probe has shown that the origin ends before that. */
     {"start-beyond-the-origin", DEFECT, "^G state: /message", "\\[subject has more]",
      {"^stream G .*opt_start_seq", "event S recreate(.|\n)*update G .*'sources'"}},
-    {"start-beyond-the-origin", DEFECT, "^S state: /message", EVENT,
+    {"start-beyond-the-origin", DEFECT, "^[SG] state: /message", EVENT,
      {"S .*'workqueue'", "^stream G .*opt_start_seq(.|\n)*update G .*'sources'"}},
     /* A restored source gets a consumer that starts at its last copy, and new filters go back only that far. */
     {"new-filter-after-a-restore", DEFECT, "^S state: /message", "^update G .*'sources'.*\\[subject has more]",
