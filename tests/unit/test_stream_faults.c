@@ -510,12 +510,62 @@ static void test_only_an_unfinished_batch_is_cut_off(void)
     }
 }
 
+#define LONG_BATCH 100 /* It fills several blocks. */
+
+static void break_disk(struct world *w, unsigned after)
+{
+    const unsigned ops = SIM_OP(SIM_SYNC) | SIM_OP(SIM_WRITE) | SIM_OP(SIM_TRUNCATE) | SIM_OP(SIM_UNLINK);
+    sim_disk_fail(w->sim,
+                  (struct sim_disk_rule){.ops = ops, .after = after, .times = 1000000, .error = -EIO});
+}
+
+/* Returns 1 if the store ends within the batch, which no consumer or get may then see. */
+static unsigned check_part_is_hidden(struct world *w)
+{
+    struct store_state st;
+    store_state(w->store, &st);
+    bool has_part = st.last > 1 && st.last <= LONG_BATCH;
+    CU_ASSERT(stream_visible(w->stream) % LONG_BATCH <= 1);
+    CU_ASSERT(!has_part || stream_read_error(w->stream) != STORE_OK);
+    return has_part;
+}
+
+static void test_a_batch_that_cannot_be_cut_off_stays_hidden(void)
+{
+    static struct world w;
+    unsigned parts = 0;
+    uint64_t seq;
+    for (unsigned run = 0; run < 24; run++) {
+        begin(&w, 1, NO_MISTAKE);
+        CU_ASSERT_EQUAL(
+            store_append(w.store, &(struct store_append){.ts = NOW, .subject = SLICE_LIT("s")}, NOW, &seq),
+            STORE_OK);
+        stream_turn(w.stream, w.now);
+        while (storage_run(w.storage))
+            storage_poll(w.host.port);
+        break_disk(&w, run);
+        for (unsigned n = 1; n <= LONG_BATCH; n++) {
+            w.messages[n].batch = 1;
+            publish(&w, n, n, n == LONG_BATCH);
+        }
+        do {
+            storage_poll(w.host.port);
+            stream_turn(w.stream, w.now);
+            parts += check_part_is_hidden(&w);
+        } while (storage_run(w.storage));
+        sim_disk_heal(w.sim);
+        end(&w);
+    }
+    CU_ASSERT(parts > 0);
+}
+
 int main(int argc, char **argv)
 {
     static const struct unit_test tests[] = {
         UNIT_TEST(test_promises),
         UNIT_TEST(test_mistakes),
         UNIT_TEST(test_only_an_unfinished_batch_is_cut_off),
+        UNIT_TEST(test_a_batch_that_cannot_be_cut_off_stays_hidden),
     };
     return unit_run("stream_faults", tests, sizeof(tests) / sizeof(tests[0]), argc, argv);
 }

@@ -363,11 +363,12 @@ static void check_leader_for_info(struct js_waiter *w)
 
 /* ---- posting a task ---- */
 
-/* A store that has failed to reload looks empty, so these requests get its error. */
+/* After a failed write, a store can look empty or hold a part of a batch. These requests then get an error.
+ */
 static bool check_store(struct js_waiter *w)
 {
     enum js_task_kind kind = w->task->kind;
-    enum store_rc rc = store_read_error(store_local(stream_store(w->stream->engine)));
+    enum store_rc rc = stream_read_error(w->stream->engine);
     return rc == STORE_OK || (kind != JS_STREAM_INFO && kind != JS_STREAM_SNAPSHOT && kind != JS_MSG_GET) ||
            js_fail_text(&w->failure, JS_ERR_STREAM_GENERAL, "%s", store_rc_text(rc));
 }

@@ -156,14 +156,6 @@ static enum store_rc roll_up(struct stream *s, const struct incoming *d, uint64_
     return st.last < seq ? rc : STORE_OK; /* It was durable already, so a refusal would be false. */
 }
 
-void hide_until_durable(struct stream *s, uint64_t first, uint64_t last)
-{
-    if (reply_mark(s) == 0)
-        return;
-    buf_u64(&s->hidden, first);
-    buf_u64(&s->hidden, last);
-}
-
 /* Take what the message will need from the account; the store's report of it then changes nothing. */
 static enum verdict reserve(struct stream *s, struct incoming *d)
 {

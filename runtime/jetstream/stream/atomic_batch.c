@@ -256,7 +256,6 @@ static bool store_all(struct incoming *d, const struct atomic_batch *b, const st
         bool refused = d->why->error != JS_OK; /* by stream_apply, which replies to the last message */
         if (!refused)
             refuse_no_memory(d);
-        hide_until_durable(s, st.last + 1, st.last + b->count); /* Its cut may have to wait for the disk. */
         abandon_part(s, st.last, d->now);
         if (!last || !refused)
             reply_error(s, reply, d->why, 0);
@@ -264,7 +263,6 @@ static bool store_all(struct incoming *d, const struct atomic_batch *b, const st
     }
     if (is_replicated(s))
         owed_note_proposal(s, reply);
-    hide_until_durable(s, st.last + 1, st.last + b->count);
     return true;
 }
 

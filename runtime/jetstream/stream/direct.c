@@ -408,7 +408,7 @@ static void send_error(struct stream *s, struct direct_get *g, enum store_rc rc)
 static enum long_step get_step(struct long_task *task, size_t budget, int64_t now)
 {
     struct direct_get *g = CONTAINER_OF(task, struct direct_get, task);
-    enum store_rc rc = store_read_error(store_local(g->stream->store));
+    enum store_rc rc = stream_read_error(g->stream);
     if (rc == STORE_OK)
         rc = tiering_result(g->stream, advance(g->stream, g, budget));
     enum long_step result = step_result(rc);

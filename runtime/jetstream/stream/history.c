@@ -41,6 +41,15 @@ struct batch_range history_last_batch(const struct stream *s)
     return (struct batch_range){f->as_of, f->as_of + count - 1, take_sv(&r)};
 }
 
+uint64_t history_batch_part(const struct stream *s, uint64_t last)
+{
+    const struct fact *f = facts_get_as_of(&s->facts, FACT_BATCH, SLICE_EMPTY, last);
+    if (f == NULL || f->as_of == 0 || is_replicated(s) || s->config.has_mirror)
+        return 0;
+    uint64_t stored = last - f->as_of + 1;
+    return stored < fact_number(f) ? stored : 0;
+}
+
 /* Records what recover.c needs to finish or undo a write that a crash cuts short. */
 static bool note_write(struct incoming *d)
 {

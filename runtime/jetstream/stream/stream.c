@@ -289,7 +289,6 @@ void stream_free(struct stream *s)
         free(out[i]->ptr);
     atomic_batches_drop(s);
     fast_batches_drop(s);
-    buf_free(&s->hidden);
     buf_free(&s->after);
     buf_free(&s->source_names);
     schedule_table_free(s->schedules);
@@ -330,26 +329,6 @@ int64_t stream_created(const struct stream *s)
     return s->options.created;
 }
 
-/* Stops hiding the batches that are durable, and those that a failed write has taken back. */
-static void review_hidden(struct stream *s)
-{
-    struct byte_buf hidden = s->hidden;
-    struct byte_reader r = byte_reader_of(buf_view(&hidden));
-    struct store_progress p;
-    if (hidden.len == 0)
-        return;
-    store_progress(s->store, &p);
-    s->hidden = (struct byte_buf){0};
-    while (reader_left(&r) > 0) {
-        uint64_t first = take_u64(&r), last = take_u64(&r);
-        if (last > p.durable_seq && last <= stream_last(s)) {
-            buf_u64(&s->hidden, first);
-            buf_u64(&s->hidden, last);
-        }
-    }
-    buf_free(&hidden);
-}
-
 const struct consumer_stream *stream_for_consumers(const struct stream *s)
 {
     return &s->view;
@@ -359,17 +338,21 @@ uint64_t stream_visible(const struct stream *s)
 {
     struct store_progress p;
     struct store_state st;
-    struct byte_reader r = byte_reader_of(buf_view(&s->hidden));
     store_state(s->store, &st);
     if (is_replicated(s))
         return st.last; /* what was applied is committed */
     store_progress(s->store, &p);
-    while (reader_left(&r) > 0) {
-        uint64_t first = take_u64(&r), last = take_u64(&r);
-        if (p.durable_seq >= first && p.durable_seq < last)
-            return first - 1;
-    }
-    return p.durable_seq;
+    if (p.durable_seq == st.last && !s->rewound)
+        return st.last;
+    /* An atomic batch stays invisible until all of it is durable, or until a rollback has cut it off. */
+    return p.durable_seq - history_batch_part(s, p.durable_seq);
+}
+
+enum store_rc stream_read_error(const struct stream *s)
+{
+    enum store_rc rc = store_read_error(store_local(s->store));
+    return rc == STORE_OK && s->rewound && history_batch_part(s, stream_last(s)) > 0 ? STORE_WRITE_FAILED
+                                                                                     : rc;
 }
 
 /* ---- time ---- */
@@ -394,7 +377,6 @@ bool stream_roll_back(struct stream *s, int64_t now)
         return false;
     store_state(s->store, &st);
     history_undo(s, st.last);
-    review_hidden(s);
     if (!is_replicated(s) && (!history_log_after_failure(s) || recover_rollups(s) != STORE_OK))
         return false;
     recover_last_id(s, st.last);
@@ -604,8 +586,6 @@ void stream_turn(struct stream *s, int64_t now)
     reply_send_due(s);
     registry_notify(s, now);
     maintain(s, now);
-    if (!s->rewound) /* Otherwise the store may still end in the durable part of a failed batch. */
-        review_hidden(s);
     s->in_turn = false;
     int64_t due = sooner(sooner(s->atomic_at, s->fast_at), sooner(s->maintain_at, next_by_wall_clock(s)));
     if (s->wake_requested != STREAM_NOW) /* Otherwise this turn has requested the next one. */

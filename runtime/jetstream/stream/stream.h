@@ -179,6 +179,8 @@ void stream_settled_by(struct stream *, const struct consumer_config *, uint64_t
 /* Returns the highest sequence that may be shown to clients. Code that reads the store directly must stop
  * there. */
 uint64_t stream_visible(const struct stream *);
+/* Returns an error while the store has failed to reload, or still ends in a part of a failed atomic batch. */
+enum store_rc stream_read_error(const struct stream *);
 /* Returns the store, or NULL before stream_open. */
 struct store *stream_store(const struct stream *);
 

@@ -142,10 +142,9 @@ struct stream {
     struct fast_batch *fast;
     size_t fast_open;
     int64_t fast_at;
-    int64_t atomic_at;      /* the earliest timeout of an atomic batch */
-    struct byte_buf hidden; /* first and last sequence of each batch that is not durable yet */
-    struct byte_buf after;  /* removals deferred until the current batch is stored */
-    struct long_work work;  /* the chores, direct gets and listings that are under way */
+    int64_t atomic_at;     /* the earliest timeout of an atomic batch */
+    struct byte_buf after; /* removals deferred until the current batch is stored */
+    struct long_work work; /* the chores, direct gets and listings that are under way */
     struct chore chores[CHORES];
     struct bulk_removal *removal; /* bulk_removal.h; or NULL */
     struct purge *purges;         /* running and queued purges, oldest first */
@@ -405,9 +404,6 @@ static inline uint64_t stream_last(const struct stream *s)
     return st.last;
 }
 
-/* Keeps the messages of an atomic batch invisible until the last of them is durable. */
-void hide_until_durable(struct stream *, uint64_t first, uint64_t last);
-
 /* The bytes that a message takes in a store (semantics 3.1). */
 uint64_t message_size(enum store_kind, slice subject, slice hdr, slice data);
 /* Sets *last to the last sequence that matches a subject or wildcard pattern, or to 0. */
@@ -570,6 +566,8 @@ struct batch_range {
 };
 /* Returns the last atomic batch that a stream without replicas has begun to store, or zeros. */
 struct batch_range history_last_batch(const struct stream *);
+/* Returns how many messages of an incomplete atomic batch such a stream holds if it ends at `last`, or 0. */
+uint64_t history_batch_part(const struct stream *, uint64_t last);
 
 /* ---- history_log.c ---- */
 
