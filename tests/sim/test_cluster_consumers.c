@@ -1,6 +1,7 @@
 /* Consumers in a cluster: who was told that his message is stored gets it, whichever server has the consumer.
  *
  * SEEDS in the environment sets how many seeds each case plays. */
+#include "sim/cluster_rig.h"
 #include "sim/sim_server.h"
 #include "unit.h"
 
@@ -121,7 +122,51 @@ static void a_consumer_that_changes_its_leader_is_not_gone(void)
     }
 }
 
+/* Returns how many API requests the servers have refused. */
+static unsigned long refusals(struct cluster_rig *r)
+{
+    unsigned long sum = 0;
+    for (unsigned i = 0; i < SERVERS; i++) {
+        const char *errors = strstr(rig_monitor(r, i, "JSZ"), "\"errors\":");
+        CU_ASSERT_PTR_NOT_NULL_FATAL(errors);
+        sum += strtoul(errors + strlen("\"errors\":"), NULL, 10);
+    }
+    return sum;
+}
+
+static void only_the_leader_refuses_an_invalid_request(void)
+{
+    static const struct {
+        const char *subject, *body, *error;
+    } cases[] = {
+        {"$JS.API.CONSUMER.LEADER.STEPDOWN.S.C0", "[]", "10025"},
+        {"$JS.API.CONSUMER.UNPIN.S.C0", "[]", "10025"},
+        {"$JS.API.CONSUMER.UNPIN.S.C0", "{}", "group not specified"},
+        {"$JS.API.CONSUMER.UNPIN.S.C0", "{\"group\":\"a b\"}", "10162"},
+        {"$JS.API.CONSUMER.UNPIN.S.C0", "{\"group\":\"g\"}", "10160"},
+        {"$JS.API.CONSUMER.REDRIVE.S.C0", "{}", "no midge.dead_letter"},
+        {"$JS.API.CONSUMER.RELEASE.S.C0", "{}", "no midge.dead_letter"},
+    };
+    static struct cluster_rig r;
+    char body[256];
+    snprintf(body, sizeof body, READER, 0u, 0u);
+    rig_open(&r, 1, SERVERS, "");
+    CU_ASSERT_FATAL(rig_create(&r, 0, "\"num_replicas\":3"));
+    CU_ASSERT(rig_expect(&r, 0, "$JS.API.CONSUMER.CREATE.S.C0", body, "num_pending"));
+    CU_ASSERT(rig_lead_consumer(&r, 0, "C0"));
+    for (unsigned n = 0; n < sizeof cases / sizeof cases[0]; n++) {
+        unsigned i = n % SERVERS;
+        unsigned long before = refusals(&r);
+        CU_ASSERT(rig_expect(&r, i, cases[n].subject, cases[n].body, cases[n].error));
+        rig_run(&r, SECOND);
+        CU_ASSERT_EQUAL(refusals(&r), before + 1);
+        CU_ASSERT(rig_expect(&r, i, "$JS.API.CONSUMER.INFO.S.C0", "", "\"leader\":\"s1\""));
+    }
+    rig_close(&r);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(only_the_leader_refuses_an_invalid_request),
     UNIT_TEST(a_pull_gets_what_was_acknowledged),
     UNIT_TEST(a_new_consumer_counts_what_was_acknowledged),
     UNIT_TEST(a_consumer_that_changes_its_leader_is_not_gone),

@@ -252,7 +252,8 @@ bool call_level(struct js_call *call)
 {
     if (!js_api_level_too_high(call->r.hdr))
         return true;
-    call_fail(call, JS_ERR_REQUIRED_API_LEVEL);
+    js_fail(&call->failure, JS_ERR_REQUIRED_API_LEVEL);
+    call_refuse_at_leader(call);
     return false;
 }
 
@@ -355,6 +356,17 @@ void call_run_one(struct js_call *call, enum js_task_kind kind)
         call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
     else
         call_run(call);
+}
+
+void call_refuse_at_leader(struct js_call *call)
+{
+    if (!call->api->options.clustered || call->route->asked != JS_SCOPE_CONSUMER ||
+        call_consumer(call) == NULL || call_tasks(call, JS_CONSUMER_REFUSE, 1) == NULL) {
+        call_refuse(call);
+        return;
+    }
+    call->tasks->refusal = &call->failure;
+    call_run(call);
 }
 
 bool call_reserve_task(struct js_call *call, enum js_task_kind kind)

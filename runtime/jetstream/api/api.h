@@ -41,7 +41,8 @@ enum js_task_kind {
     JS_CONSUMER_INFO,  /* -> object, as above */
     JS_CONSUMER_PAUSE, /* consumer_config, with the new pause */
     JS_CONSUMER_UNPIN,
-    JS_ACCOUNT_PURGE, /* deletes all JetStream data of the account */
+    JS_CONSUMER_REFUSE, /* fails with `refusal` on the consumer's leader */
+    JS_ACCOUNT_PURGE,   /* deletes all JetStream data of the account */
     /* Only in a cluster. The result is success or a failure. */
     JS_REPLACE_PEER, /* replace; for the consumer if one is named, else for the stream */
     JS_CANCEL_MOVE,
@@ -123,6 +124,7 @@ struct js_task {
         struct js_replace_request replace;
         struct js_move_request move;
         struct js_step_down_request step_down;
+        const struct js_failure *refusal;
     };
     /* NULL, or `task_room` bytes from malloc. The sink takes ownership of them by setting it to NULL. */
     void *room;

@@ -121,6 +121,8 @@ struct js_task *call_tasks(struct js_call *, enum js_task_kind, size_t count);
 void call_run(struct js_call *);
 /* Allocates and runs one task that needs no further fields, or ends the call with an error. */
 void call_run_one(struct js_call *, enum js_task_kind);
+/* Works like call_refuse, but of a consumer's replicas only the leader replies. */
+void call_refuse_at_leader(struct js_call *);
 /* Allocates one task with its `room`, so that call_run needs no memory. Otherwise it ends the call with an
  * error, and returns false. */
 bool call_reserve_task(struct js_call *, enum js_task_kind);

@@ -52,6 +52,6 @@ void *js_body_read(struct js_call *call, const struct codec_json_table *table, b
     if (js_document_read(table, call->body, call->r.data, strict, &call->failure) ||
         (strict && call->api->options.lenient && read_lenient(call, table, call->body)))
         return call->body;
-    call_refuse(call);
+    call_refuse_at_leader(call);
     return NULL;
 }

@@ -404,20 +404,23 @@ void start_consumer_unpin(struct js_call *call)
         return;
     if (b->group.len == 0) {
         js_fail_text(&call->failure, JS_ERR_INVALID_JSON, "%s", "consumer group not specified");
-        call_refuse(call);
+        call_refuse_at_leader(call);
         return;
     }
     if (!js_group_name_is_valid(b->group)) {
-        call_fail(call, JS_ERR_CONSUMER_INVALID_GROUP_NAME);
+        js_fail(&call->failure, JS_ERR_CONSUMER_INVALID_GROUP_NAME);
+        call_refuse_at_leader(call);
         return;
     }
     const struct meta_consumer *c = call_need_account(call) == NULL ? NULL : call_need_consumer(call);
     if (c == NULL)
         return;
-    if (has_group(&c->config, b->group))
+    if (has_group(&c->config, b->group)) {
         call_run_one(call, JS_CONSUMER_UNPIN);
-    else
-        call_fail(call, JS_ERR_CONSUMER_INVALID_PRIORITY_GROUP);
+        return;
+    }
+    js_fail(&call->failure, JS_ERR_CONSUMER_INVALID_PRIORITY_GROUP);
+    call_refuse_at_leader(call);
 }
 
 void finish_consumer_unpin(struct js_call *call, const struct js_task_result *answer)
@@ -444,5 +447,5 @@ void start_consumer_redrive(struct js_call *call)
     }
     js_fail_text(&call->failure, JS_ERR_CONSUMER_INVALID_POLICY, "%s",
                  "the consumer has no midge.dead_letter");
-    call_refuse(call);
+    call_refuse_at_leader(call);
 }

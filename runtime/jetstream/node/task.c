@@ -277,7 +277,7 @@ static void answer_consumer_info(struct js_waiter *w, struct hosted_consumer *c)
     hosted_consumer_when_counted(c, &w->counted);
 }
 
-/* Serves an info, an unpin or a step-down. */
+/* Serves an info, a refusal, an unpin or a step-down. */
 static void ask_consumer(struct js_waiter *w)
 {
     struct hosted_consumer *c = hosted_consumer_find(w->stream, w->task->consumer);
@@ -290,6 +290,9 @@ static void ask_consumer(struct js_waiter *w)
             (void)group_member_passes_client(&r->member, w);
         w->elsewhere = r != NULL || w->with.lingers;
         finish_as(w, w->elsewhere || js_fail(&w->failure, JS_ERR_CONSUMER_NOT_FOUND));
+    } else if (w->task->kind == JS_CONSUMER_REFUSE) {
+        w->failure = *w->task->refusal;
+        finish_as(w, false);
     } else if (w->task->kind == JS_STEP_DOWN) {
         step_down(w);
     } else if (w->task->kind == JS_CONSUMER_UNPIN) {
@@ -404,6 +407,7 @@ static void carry_out(struct js_waiter *w)
         delete_message(w);
         return;
     case JS_CONSUMER_UNPIN:
+    case JS_CONSUMER_REFUSE:
         ask_consumer(w);
         return;
     case JS_STREAM_CREATE:

@@ -59,6 +59,7 @@ static bool decide(struct js_clustered *c, const struct js_task *t, const struct
     case JS_MSG_DELETE:
     case JS_CONSUMER_INFO:
     case JS_CONSUMER_UNPIN:
+    case JS_CONSUMER_REFUSE:
     case JS_ACCOUNT_PURGE:
     case JS_STEP_DOWN:
     case JS_SERVER_REMOVE:
@@ -242,6 +243,7 @@ void js_clustered_task(void *node, struct js_task *t)
     case JS_MSG_DELETE:
     case JS_CONSUMER_INFO:
     case JS_CONSUMER_UNPIN:
+    case JS_CONSUMER_REFUSE:
         run_or_query(c, t);
     }
 }
