@@ -115,6 +115,26 @@ static bool consumer_matches(const struct absence *a, const struct json *consume
     return json_first(filters) == NULL && matches(a, json_text_at(consumer, "config.filter_subject"));
 }
 
+/* Returns whether D has got the consumer's dead letter of the message since the last view. */
+static bool has_new_dead_letter(const struct absence *a, const struct json *consumer)
+{
+    struct sim_conn *c = world_conn(a->world);
+    bool found = false, more = json_int_at(consumer, "midge_dead_letter.stored") > 0;
+    for (uint64_t seq = world_stream(a->world, "D")->seen_through + 1; more && !found; seq++) {
+        unsigned inbox =
+            sim_conn_send_api(c, "STREAM.MSG.GET.D", text_of("{\"seq\":%llu}", (unsigned long long)seq));
+        struct json *reply = sim_conn_take_json(c, inbox, REPLY_TIMEOUT);
+        more = sim_error_of(reply) == 0;
+        struct json *letter = more ? message_decoded(json_get(reply, "message")) : NULL;
+        found = json_is_at(letter, "Midge-Dead-Letter-Stream", a->stream->name) &&
+                json_is_at(letter, "Midge-Dead-Letter-Consumer", consumer->key) &&
+                strtoull(json_text_at(letter, "Midge-Dead-Letter-Sequence"), NULL, 10) == a->message->seq;
+        json_free(letter);
+        json_free(reply);
+    }
+    return found;
+}
+
 /* A work queue needs a consumer that has passed the message, and an interest stream none that still waits for
  * it. Before the first read, a transform leaves the message's subject unknown. */
 static bool was_consumed(const struct absence *a)
@@ -130,6 +150,9 @@ static bool was_consumed(const struct absence *a)
         /* A mirror or source that attaches starts at its last copy, to compare it. */
         beyond |= strncmp(consumer->key, "JS_", 3) == 0 && a->message->seq <= a->stream->last_before &&
                   json_u64(json_at(consumer, "config.opt_start_seq")) == a->message->seq;
+        /* The rollback of a failed write repeats a reset, even if a message has expired since. */
+        beyond = beyond || (a->world->run->overlaps && strstr(a->step->word, "RESET") != NULL &&
+                            has_new_dead_letter(a, consumer));
         passed |= beyond;
         awaited |= !beyond && !json_is_at(consumer, "config.deliver_policy", "last_per_subject") &&
                    subject_known && consumer_matches(a, consumer);
