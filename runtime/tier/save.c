@@ -18,7 +18,7 @@ struct save_batch {
     uint64_t generation;
     uint64_t local_mark, watermark_cap;
     struct record_counts counts;
-    uint64_t version, evicted;
+    uint64_t version, evicted, last;
     bool started, records_place;
     enum store_rc rc;
 };
@@ -33,6 +33,12 @@ void tier_progress(struct store *s, struct store_progress *p)
     p->durable = min_u64(p->durable + v->saved.removals, v->watermark_cap);
     if (v->batch != NULL)
         p->durable = min_u64(p->durable, v->batch->watermark_cap);
+}
+
+bool tier_has_saved_rollup(const struct tier *t, uint64_t seq)
+{
+    const struct tier_saving *v = &t->saving;
+    return seq <= v->saved_last || v->saved.removals == v->made.removals;
 }
 
 void tier_local_progress(struct tier *t, enum store_rc rc)
@@ -147,6 +153,7 @@ static void fill_batch(struct tier *t, struct save_batch *b)
                              .counts = v->made,
                              .version = t->manifest.version,
                              .evicted = t->manifest.evicted,
+                             .last = local_state(t).last,
                              .records_place = t->place == PLACE_OWN};
     if (b->records_place || v->size == 0 || v->records.failed || v->size > 2 * v->base_size + RECORDS_KEPT) {
         b->at = 0;
@@ -183,6 +190,7 @@ static void finish_batch(struct tier *t, const struct save_batch *b)
     v->saved = b->counts;
     v->saved_version = b->version;
     v->saved_evicted = b->evicted;
+    v->saved_last = b->last;
     v->size = b->at + b->written;
     v->base_size = b->at == 0 ? v->size : v->base_size;
     tier_local_progress(t, STORE_OK);

@@ -84,6 +84,8 @@ struct store *tier_store(struct tier *);
 void tier_configure(struct tier *, const struct tier_settings *);
 /* After a failed write of the local store, undoes the changes of the manifest that are not durable. */
 enum store_rc tier_roll_back(struct tier *);
+/* Returns false while tier.db may lack a removal that the messages through sequence `seq` have caused. */
+bool tier_has_saved_rollup(const struct tier *, uint64_t seq);
 
 /* The stream in one turn. */
 struct tier_view {

@@ -75,6 +75,7 @@ struct tier_saving {
     struct save_batch *batch;
     struct record_counts made, saved;
     uint64_t saved_version, saved_evicted;
+    uint64_t saved_last;    /* the stream's last sequence when the last saved batch was filled */
     size_t size, base_size; /* of the file and its first frame; 0: it must be written whole */
     bool rolled_back;
     pthread_mutex_t lock; /* covers the writes, and the next members */

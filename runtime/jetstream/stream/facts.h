@@ -27,7 +27,7 @@ enum fact_kind {
     FACT_VOLATILE = 'v',   /* by durable with mem_storage: whether a restart has ended it, and its filters */
     FACT_LAST_ID = 'l',    /* the ID of the message `as_of` */
     FACT_BATCH = 'b',      /* the length and timestamp of the atomic batch that begins at `as_of` */
-    FACT_ROLLUP = 'r',     /* by place in its batch: what the message `as_of` replaces */
+    FACT_ROLLUP = 'r',     /* by slot: what the message `as_of` replaces */
     FACT_UNSEARCHED = 'u', /* the first message that may show a newer position than the facts do */
 };
 

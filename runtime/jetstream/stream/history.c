@@ -2,6 +2,7 @@
 
 #include "jetstream/stream/epoch_facts.h"
 #include "jetstream/stream/stream_private.h"
+#include "tier/tier.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -41,13 +42,33 @@ struct batch_range history_last_batch(const struct stream *s)
     return (struct batch_range){f->as_of, f->as_of + count - 1, take_sv(&r)};
 }
 
-uint64_t history_batch_part(const struct stream *s, uint64_t last)
+const struct fact *history_batch_at(const struct stream *s, uint64_t last)
 {
     const struct fact *f = facts_get_as_of(&s->facts, FACT_BATCH, SLICE_EMPTY, last);
-    if (f == NULL || f->as_of == 0 || is_replicated(s) || s->config.has_mirror)
+    return f == NULL || f->as_of == 0 || is_replicated(s) || s->config.has_mirror ? NULL : f;
+}
+
+uint64_t history_batch_part(const struct stream *s, uint64_t last)
+{
+    const struct fact *f = history_batch_at(s, last);
+    if (f == NULL)
         return 0;
     uint64_t stored = last - f->as_of + 1;
     return stored < fact_number(f) ? stored : 0;
+}
+
+/* Returns a slot for a rollup of a tiered stream, in the write that begins at sequence `first`. A fact must
+ * stay until tier.db has its removal, which can be many messages later. The slots form rings of 1, 2, 4 and
+ * more, so their number depends only on how many rollups are unsaved at once. */
+static uint64_t free_rollup_slot(const struct incoming *d, uint64_t first)
+{
+    uint8_t room[UV_MAX_BYTES];
+    for (uint64_t ring = 1;; ring *= 2) {
+        uint64_t slot = ring + d->seq % ring;
+        const struct fact *f = facts_get(&d->s->facts, FACT_ROLLUP, slice_make(room, put_uv(room, slot)));
+        if (f == NULL || (f->as_of < first && tier_has_saved_rollup(d->s->tier, f->as_of)))
+            return slot;
+    }
 }
 
 /* Records what recover.c needs to finish or undo a write that a crash cuts short. */
@@ -71,7 +92,8 @@ static bool note_write(struct incoming *d)
         uint64_t replaced = 0;
         if (filters[i].len == 0 || (stream_last_of(d->s, filters[i], &replaced) == STORE_OK && replaced == 0))
             continue;
-        if (!history_note(d, FACT_ROLLUP, slice_make(room, put_uv(room, 2 * place + i)), filters[i]))
+        uint64_t slot = d->s->tier != NULL ? free_rollup_slot(d, d->seq - place) : 2 * place + i;
+        if (!history_note(d, FACT_ROLLUP, slice_make(room, put_uv(room, slot)), filters[i]))
             return false;
     }
     return true;
@@ -347,5 +369,8 @@ void stream_history_close(struct stream *s)
     if (stream_finish_removal(s) != STORE_OK) /* The next start repeats it, as after a crash. */
         return;
     history_turn(s);
-    history_log_close(s);
+    /* tier.db is saved after this. If that fails, the next start has to repeat the rollups. */
+    if (s->tier == NULL || is_replicated(s) ||
+        (!s->rewound && tier_has_saved_rollup(s->tier, stream_last(s))))
+        history_log_close(s);
 }

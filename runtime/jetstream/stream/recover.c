@@ -159,8 +159,8 @@ enum tail_work { TAIL_NOTHING, TAIL_CUT_BATCH, TAIL_ROLL_UP_BATCH };
 
 static enum tail_work tail_work_at(const struct stream *s, uint64_t last)
 {
-    const struct fact *f = facts_get_as_of(&s->facts, FACT_BATCH, SLICE_EMPTY, last);
-    if (f == NULL || f->as_of == 0 || is_replicated(s) || s->config.has_mirror)
+    const struct fact *f = history_batch_at(s, last);
+    if (f == NULL)
         return TAIL_NOTHING;
     uint64_t stored = last - f->as_of + 1;
     if (stored < fact_number(f))
@@ -175,6 +175,8 @@ enum store_rc recover_rollups(struct stream *s)
     const struct batch_range batch = history_last_batch(s);
     uint64_t purged, first = batch.last == stream_last(s) ? batch.first : stream_last(s);
     enum store_rc rc = STORE_OK;
+    if (s->tier != NULL) /* tier.db is saved after the messages, so it can lack earlier rollups too. */
+        first = 1;
     for (const struct fact *f = NULL; rc == STORE_OK && (f = next_rollup(s, f, first)) != NULL;)
         rc =
             store_purge(s->store, slice_eq_str(f->value, ">") ? SLICE_EMPTY : f->value, f->as_of, 0, &purged);

@@ -568,6 +568,9 @@ struct batch_range {
 struct batch_range history_last_batch(const struct stream *);
 /* Returns how many messages of an incomplete atomic batch such a stream holds if it ends at `last`, or 0. */
 uint64_t history_batch_part(const struct stream *, uint64_t last);
+/* Returns the last FACT_BATCH through sequence `last`. Returns NULL if there is none, and in a replica or a
+ * mirror, which gets the rest of a batch again. */
+const struct fact *history_batch_at(const struct stream *, uint64_t last);
 
 /* ---- history_log.c ---- */
 
