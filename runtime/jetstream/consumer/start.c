@@ -151,7 +151,7 @@ void consumer_stream_caught_up(struct consumer *c, int64_t now)
     count_restart(c);
 }
 
-uint64_t configured_start(struct consumer *c)
+uint64_t choose_start_again(struct consumer *c)
 {
     struct store_state st;
     uint64_t start = c->config.opt_start_seq, next = c->next;
@@ -159,6 +159,8 @@ uint64_t configured_start(struct consumer *c)
     c->next = 0; /* The list of last messages begins there. */
     enum store_rc rc = start > 0 ? STORE_OK : start_of(c, &st, &start);
     c->next = next;
+    if (rc == STORE_OK && (c->lasts.loading || c->lasts.left > 0))
+        consumer_store_set_lasts_through(c->store, st.last);
     return rc == STORE_OK && start > 0 ? start : 1;
 }
 

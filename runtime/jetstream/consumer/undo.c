@@ -111,13 +111,13 @@ static uint64_t corrected_start(struct consumer *c)
 {
     bool is_void = c->stream->lost_from > 0 && c->undo_start.mark >= c->stream->lost_from;
     c->undo_start.mark = 0;
-    return !is_void ? 0 : c->undo_start.next > 0 ? c->undo_start.next : configured_start(c);
+    return !is_void ? 0 : c->undo_start.next > 0 ? c->undo_start.next : choose_start_again(c);
 }
 
 /* What the consumer has delivered while the write was under way is delivered again. */
-static void undo_position(struct consumer *c)
+static void undo_position(struct consumer *c, uint64_t start)
 {
-    uint64_t next = earlier(trim_positions(c, UINT64_MAX), corrected_start(c));
+    uint64_t next = earlier(trim_positions(c, UINT64_MAX), start);
     uint64_t lasts_through = state_of(c)->lasts_through;
     buf_free(&c->undo_positions);
     if (next == 0 || next >= stored_cursor(c))
@@ -200,7 +200,10 @@ void undo_removals(struct consumer *c, int64_t now)
         any = true;
     }
     buf_free(&c->undo);
-    undo_position(c);
+    uint64_t start = corrected_start(c);
+    undo_position(c, start);
+    if (c->config.deliver_policy == DELIVER_LAST && state_of(c)->delivered.consumer == 0)
+        raise_start(c, start, now); /* A later match may be back. */
     if (!complete)
         consumer_log(c, 3, "out of memory: messages whose removal has failed may not be redelivered");
     if (!any)

@@ -161,6 +161,9 @@ const struct production program_grammar[] = {
     {"step", 2, "gives_up !cluster", "event S failing_disk {'overlap':true,'blind':true,'witness':true,'dice':?};(~overlapping|~query)"},
     {"overlapping", 3, "", "consumer S.C(1|2) durable {&consumer};fetch S.C(1|2) - {'batch':99,'no_wait':true}"},
     {"overlapping", 2, "", "api S.C(0|1) CONSUMER.RESET.@ {};fetch S.C(0|1) - {'batch':99,'no_wait':true}"},
+    /* A consumer in memory outlasts the failure, and has to choose its start again. */
+    {"overlapping", 3, "memory !workqueue", "consumer S.C(1|2) durable {~acks,'mem_storage':true,'filter_subject':'(*.>|~filter)',"
+                                            "'deliver_policy':'(last|last_per_subject)'};fetch S.C(1|2) - {'batch':99,'no_wait':true}"},
     {"overlapping", 5, "", "~change"},
     {"failing", 2, "", "publish S pipelined [~messages]"},
     {"failing", 2, "atomic", "publish S atomic [~messages]"},
