@@ -8,7 +8,7 @@ import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createConnection } from 'node:net';
-import { certs, isMidge, load, next, Peer, runAll, sleep, WAIT_MS, within } from './peer.mjs';
+import { certs, isMidge, load, next, Peer, runAll, sleep, status, WAIT_MS, within } from './peer.mjs';
 import { accountToken, bytes, claimsOf, creds, FREE, now, sign } from './tokens.mjs';
 
 const { createAccount, createCurve, createOperator, createUser } = load('@nats-io/nkeys');
@@ -246,13 +246,16 @@ async function anAccountHasItsOwnService() {
     };
     const key = asked.findLast((a) => a.nats.connect_opts.pass === 'secret').nats.user_nkey;
     const second = await peer.connect(login('app'));
+    // If a PONG meets the closed socket, closed() returns the write error instead of the -ERR that the client has read.
+    const reasons = (client) => Promise.all([status(client, 'error').then((event) => event.error, String), client.closed()]);
+    const [plainEnds, secondEnds] = [plain, second].map(reasons);
     await revoke(key);
     // of a Go server the client may notice the end before it reads why
     const why = await isMidge(peer.port) ? /Revoked/i : /Revoked|EPIPE|ECONNRESET/i;
-    assert.match(String(await within(plain.closed(), 'the end of who was taken back')), why);
+    assert.match(String(await within(plainEnds, 'the end of who was taken back')), why);
     await second.flush();
     await revoke('*');
-    assert.match(String(await within(second.closed(), 'the end of everybody')), /Revoked/i);
+    assert.match(String(await within(secondEnds, 'the end of everybody')), /Revoked/i);
     await boss.close();
     await nc.close();
     await peer.close();

@@ -11,10 +11,16 @@ const PUBLISHERS = 8;
 
 export async function until(what, ready, ms = 90000) {
     let last;
-    for (const end = Date.now() + ms; Date.now() < end; await sleep(250)) {
-        last = await ready().catch((error) => error.message);
-        if (last === true)
-            return;
+    // The timeout of the whole test can come first, and does not say what it has interrupted.
+    const notice = setInterval(() => console.log(`still waiting for ${what}: ${JSON.stringify(last)}`), 20000).unref();
+    try {
+        for (const end = Date.now() + ms; Date.now() < end; await sleep(250)) {
+            last = await ready().catch((error) => error.message);
+            if (last === true)
+                return;
+        }
+    } finally {
+        clearInterval(notice);
     }
     assert.fail(`${what}: ${JSON.stringify(last)}`);
 }
