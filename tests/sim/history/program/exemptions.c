@@ -92,6 +92,9 @@ static const struct exemption exemptions[] = {
      {"'ack_policy':'all'"}},
     /* A purge that fails on the disk can still remove the messages that it was asked to remove. */
     {"partly-done", ALLOWED, "^S lost: ", "\\[overlaps a purge].*\\[within the purge]", {NULL}},
+    /* A full copy tries again during a failing delete, skips that message, and acknowledges beyond it. */
+    {"copy-passes-a-failed-delete", DEFECT, "^S state: /message", "\\[overlaps a delete].*\\[the deleted message is gone]",
+     {"^(stream|update) [MG] .*'discard':'new'", "^(stream|update) S .*'(interest|workqueue)'"}},
     /* The floor is derived again from the pending messages that come back. */
     {"floor-after-a-failed-removal", ALLOWED, " state: /ack_floor/consumer_seq|^S state: /message is null",
      "overlaps.*it has changed S.C", {"^consumer S.*('ack_policy':'all'|max_deliver)"}},

@@ -184,6 +184,8 @@ static void explain_absence(struct world *w, const struct stream_view *s, struct
         explained = causes[i](&a);
     if (!explained && m->seq < w->run->purged_below)
         run_remark(w->run, "within the purge");
+    if (m->seq == w->run->deleted && strcmp(s->name, "S") == 0)
+        run_remark(w->run, "the deleted message is gone");
     if (!explained)
         report(w, s, "lost", m);
     if (json_get(m->shown, "Nats-Msg-Id") != NULL)

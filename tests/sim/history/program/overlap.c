@@ -58,7 +58,7 @@ void overlap_begin(struct run *run)
     /* A tier repeats the write of its manifest, so the removal of a remote message succeeds later. */
     bool publishes = dice % 3 == 0 || s->count == 0 || strstr(json_show(s->info), "midge_tier") != NULL;
     run->purged_below = !publishes && dice % 3 == 1 ? s->messages[s->count - 1].seq + (dice % 2 == 0) : 0;
-    uint64_t deleted = !publishes && dice % 3 == 2 ? s->messages[dice / 3 % s->count].seq : 0;
+    run->deleted = !publishes && dice % 3 == 2 ? s->messages[dice / 3 % s->count].seq : 0;
     if (publishes)
         sim_conn_publish(conn, text_of("s.%c.%c", "abc"[dice / 3 % 3], "xy"[dice % 2]), "nobody", "",
                          SLICE_LIT("lost"));
@@ -67,13 +67,13 @@ void overlap_begin(struct run *run)
                          slice_str(dice % 2 == 0 ? "{}" : "{\"keep\":1}"));
     else
         sim_conn_publish(conn, "$JS.API.STREAM.MSG.DELETE.S", "nobody", "",
-                         slice_str(delete_request(deleted)));
+                         slice_str(delete_request(run->deleted)));
     run_remark(run, publishes       ? "overlaps a publish"
                     : dice % 3 == 1 ? "overlaps a purge"
                                     : "overlaps a delete");
     world_sleep(w, 20 * MS);
     if (run->witnesses.wanted)
-        send_witnesses(run, deleted);
+        send_witnesses(run, run->deleted);
     (void)sched_after(sim_server_sched(server), FSYNC_HANGS, resume, server);
 }
 

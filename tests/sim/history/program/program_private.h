@@ -138,6 +138,7 @@ struct run {
     bool lags;     /* the trouble is a kill after the step, during which followers lag */
     struct witnesses witnesses;
     uint64_t purged_below; /* if that write is a purge, the first sequence that it would keep */
+    uint64_t deleted;      /* if it is a delete, the sequence of that message */
     struct byte_buf trace; /* a line for each played step, with its remarks; the last line has no end */
     size_t remarks_at;     /* where the remarks of the last line begin */
     FILE *log;
