@@ -293,8 +293,8 @@ void note_refiltered(struct consumer *, int64_t now);
 /* ---- start.c ---- */
 /* Sets the first sequence of a new consumer from its deliver policy. Returns the store's result. */
 enum store_rc choose_start(struct consumer *, int64_t now);
-/* Returns the start that the configuration selects now, or 1 if the store cannot tell. Sets the bound of a
- * last_per_subject consumer anew, and leaves its position to the caller. */
+/* Returns the start that the configuration selects now, or 1 if the store cannot tell. Updates the bound of a
+ * last_per_subject consumer, and leaves its position to the caller. */
 uint64_t choose_start_again(struct consumer *);
 /* Returns whether choose_start may have left the consumer before its start time, because a tier had to
  * download an index first. */
