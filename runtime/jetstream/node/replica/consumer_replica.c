@@ -326,7 +326,8 @@ bool consumer_replica_open(struct hosted_stream *h, slice name, const struct con
     r->shard = h->shard;
     r->created = created;
     int64_t wall = js_shard_wall(h->shard);
-    bool is_young = created > wall - TIMEOUT && created < wall + TIMEOUT;
+    /* After a restart, /healthz also waits for the newest consumers: the next member must not stop yet. */
+    bool is_young = c->group.fresh && created > wall - TIMEOUT && created < wall + TIMEOUT;
     r->young_until = h->shard->loop->now + (is_young ? TIMEOUT : 0);
     r->turn.fn = run_turn;
     r->end = CONSUMER_LEADER_LOST;
