@@ -4,6 +4,7 @@
 
 #include "jetstream/config/metadata.h"
 #include "jetstream/config/probe.h"
+#include "store/tail.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -144,8 +145,10 @@ void retention_retry(struct stream *s)
     store_progress(s->store, &p);
     if (m->owes_sweep && m->released_from > 0)
         retention_sweep(s, m->released_from);
-    if (m->owes_sweep)
+    if (m->owes_sweep) {
         settle_unproven(s);
+        stream_wake(s, STREAM_NOW); /* retention_step may have waited for the store. */
+    }
     if ((s->leads && p.durable == p.written) || m->unproven.len > UNPROVEN_MAX)
         buf_free(&m->unproven);
     m->owes_sweep = false;
@@ -153,13 +156,17 @@ void retention_retry(struct stream *s)
 
 static enum store_rc remove_settled(struct stream *s, uint64_t seq)
 {
-    slice subject;
-    enum store_rc rc = store_subject_at(s->store, seq, &subject);
-    if (rc == STORE_OK && !schedule_may_be_needed(s, subject, seq) && !is_needed(s, seq, subject, true))
-        rc = let_go(s, seq);
-    else if (rc == STORE_NOT_FOUND || rc == STORE_EOF) /* A failed write may bring the message back. */
-        note_release(&s->consumer_registry, seq, STORE_OK);
-    if (rc == STORE_NOT_FOUND && s->config.retention == RETENTION_WORKQUEUE && !is_replicated(s))
+    struct store_msg m = {0};
+    enum store_rc rc = store_subject_at(s->store, seq, &m.subject);
+    if (rc == STORE_OK && schedule_may_be_needed(s, m.subject, seq)) /* Its headers decide. */
+        rc = store_load(s->store, seq, &m);
+    if (rc == STORE_OK)
+        return schedule_is_needed(s, m.hdr) || is_needed(s, seq, m.subject, true) ? STORE_OK : let_go(s, seq);
+    /* A failed write may bring the message back, and a failed read may succeed later. */
+    bool may_return = rc == STORE_NOT_FOUND || store_rc_is_io(rc);
+    if (may_return || rc == STORE_EOF)
+        note_release(&s->consumer_registry, seq, rc);
+    if (may_return && s->config.retention == RETENTION_WORKQUEUE && !is_replicated(s))
         buf_u64(&s->consumer_registry.unproven, seq);
     return rc == STORE_NOT_FOUND || rc == STORE_EOF ? STORE_OK : rc;
 }
@@ -279,7 +286,8 @@ void retention_sweep(struct stream *s, uint64_t from)
     store_state(s->store, &st);
     m->sweep_from = m->sweep_from == 0 || from < m->sweep_from ? from : m->sweep_from;
     m->sweep_to = st.last;
-    if (s->config.retention == RETENTION_INTEREST) /* A failed write may bring back what it does not see. */
+    /* A rollback or the store's reload may bring back messages that this sweep does not see. */
+    if (s->config.retention == RETENTION_INTEREST || s->rewound)
         note_release(m, from, STORE_OK);
     stream_wake(s, STREAM_NOW);
 }
@@ -352,7 +360,8 @@ bool retention_step(struct stream *s)
         cancel_removals(&s->consumer_registry);
         return false;
     }
-    if (s->consumer_registry.holds > 0 || may_lack_workers(s))
+    /* A store that is not loaded looks empty, so every ack would seem to precede its message. */
+    if (s->consumer_registry.holds > 0 || may_lack_workers(s) || !store_is_loaded(store_local(s->store)))
         return false;
     absent_note_workers(s);
     if (s->config.retention == RETENTION_INTEREST)

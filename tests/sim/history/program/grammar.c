@@ -159,6 +159,10 @@ const struct production program_grammar[] = {
     {"step", 6, "gives_up", "event S (failing_disk|failing_disk|full_disk) {~where};~failing;publish S each [~message]"},
     {"step", 5, "gives_up !cluster", "event S failing_disk {'overlap':true,'witness':true,'dice':?};~overlapping"},
     {"step", 2, "gives_up !cluster", "event S failing_disk {'overlap':true,'blind':true,'witness':true,'dice':?};(~overlapping|~query)"},
+    /* After a restore, no sweep can tell that a job was acknowledged, so the ack itself must outlast the failure. */
+    {"step", 4, "workqueue restores failing_disks !cluster",
+     "fetch S.C0 - {'batch':99,'no_wait':true};event S restore {};"
+     "event S failing_disk {(|'overlap':true,'blind':true),'dice':?};ack S.C0 ~verdict {'first':(0|?)}"},
     {"overlapping", 3, "", "consumer S.C(1|2) durable {&consumer};fetch S.C(1|2) - {'batch':99,'no_wait':true}"},
     {"overlapping", 2, "", "api S.C(0|1) CONSUMER.RESET.@ {};fetch S.C(0|1) - {'batch':99,'no_wait':true}"},
     /* A consumer in memory outlasts the failure, and has to choose its start again. */
