@@ -232,6 +232,9 @@ static const struct exemption exemptions[] = {
      {"^stream [MG]|midge.tier", "'(interest|workqueue)'|midge.tier", "republish|'max_(msgs|bytes)"}},
     {"removal-races-with-a-pipeline", ALLOWED, "^. reply: .*10077", "^publish . (pipelined|fast)",
      {COPIED, "<S> .*'(interest|workqueue)'", "<S> .*'discard':'new'"}},
+    /* With no_ack, only the sequences show how many messages were refused. */
+    {"removal-races-with-a-pipeline", ALLOWED, "^. state: /state/first_seq", "^publish <S> pipelined.*\\[<S> removed a new message]",
+     {COPIED, "<S> .*'(interest|workqueue)'", "<S> .*'discard':'new'", "<S> .*'no_ack':true"}},
     /* The direct consumer that a copy has abandoned counts as interest until it expires, within ten seconds. */
     {"abandoned-consumer-expires-later", ALLOWED, "^. state: /message",
      "\\[subject has more]",
