@@ -186,10 +186,10 @@ static void skip_removed(struct consumer *c, uint64_t next, bool purged, int64_t
     c->next = c->next > next ? c->next : next;
     /* After a skip past a pending job, a sweep could not repeat its removal (skipped_through). */
     bool has_jobs = c->stream->config->retention == RETENTION_WORKQUEUE && state_of(c)->pending.count > 0;
-    next = !has_jobs && stored_cursor(c) > next ? stored_cursor(c) : next;
+    next = purged && !has_jobs && stored_cursor(c) > next ? stored_cursor(c) : next;
     if (state_of(c)->delivered.stream < next - 1)
         (void)decide(c, &(struct consumer_entry){.kind = CONSUMER_ENTRY_SKIPPED, .stream = next}, now);
-    if (purged || state_of(c)->pending.count == 0 || state_of(c)->floor.stream + 1 < first)
+    if (purged || state_of(c)->floor.stream + 1 < first)
         consumer_store_raise_floor(c->store);
     flush_soon(c, now);
     if (in_lasts(c))
