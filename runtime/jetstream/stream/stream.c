@@ -397,6 +397,8 @@ bool stream_roll_back(struct stream *s, int64_t now)
         registry_rewound(s, st.last, now);
     if (!s->rewound)
         s->view.lost_from = 0;
+    /* No message was visible while the store was not loaded, and the consumers run before the next turn. */
+    s->view.visible = s->ready ? stream_visible(s) : 0;
     store_finish_tail(store_local(s->store));
     return !s->rewound;
 }
