@@ -187,7 +187,7 @@ static void skip_removed(struct consumer *c, uint64_t next, bool purged, int64_t
     /* After a skip past a pending job, a sweep could not repeat its removal (skipped_through). */
     bool has_jobs = c->stream->config->retention == RETENTION_WORKQUEUE && state_of(c)->pending.count > 0;
     next = purged && !has_jobs && stored_cursor(c) > next ? stored_cursor(c) : next;
-    if (state_of(c)->delivered.stream < next - 1)
+    if (state_of(c)->delivered.stream + 1 < next) /* `next` is 0 in a stream that was always empty. */
         (void)decide(c, &(struct consumer_entry){.kind = CONSUMER_ENTRY_SKIPPED, .stream = next}, now);
     if (purged || state_of(c)->floor.stream + 1 < first)
         consumer_store_raise_floor(c->store);
