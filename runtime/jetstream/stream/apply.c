@@ -119,7 +119,7 @@ static enum store_rc end_batch(struct stream *s)
 static enum store_rc replace(struct stream *s, const struct incoming *d, uint64_t seq, enum rollup rollup,
                              slice subject)
 {
-    /* The limit has removed the predecessor, which a memory store could not bring back after a failure. */
+    /* The limit has already removed the predecessor. */
     if (d->entry->batch.len == 0 && rollup == ROLLUP_SUBJECT && s->store->kind != STORE_FILE &&
         !is_replicated(s) && s->policy.current.limits.max_per_subject == 1 && !d->no_interest &&
         slice_eq(subject, d->subject))

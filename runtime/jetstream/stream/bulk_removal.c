@@ -190,13 +190,39 @@ static bool has_many(struct stream *s, slice subject)
     return e != NULL && e->msgs > ROLLUP_AT_ONCE_MAX;
 }
 
-enum store_rc bulk_removal_roll_up(struct stream *s, slice subject, uint64_t seq)
+static enum store_rc purge_older(struct stream *s, slice subject, uint64_t seq)
 {
     uint64_t purged;
     if (s->tier == NULL && has_many(s, subject))
         return begin(s, (struct request){.filter = subject, .below = seq}, turn_allows(LONG_STEP_BUDGET));
     TURN_EXEMPT(); /* ROLLUP_AT_ONCE_MAX bounds it, except under a tier, as for trim_under_tier. */
     return store_purge(s->store, subject, seq, 0, &purged);
+}
+
+/* Does a rollup without the memory that the plan of a purge takes. */
+static enum store_rc remove_one_by_one(struct stream *s, slice subject, uint64_t below)
+{
+    TURN_EXEMPT(); /* Only a failed allocation leads here. */
+    enum store_rc rc = STORE_OK;
+    for (bool removed = true; rc == STORE_OK && removed;) {
+        struct store_state st;
+        store_state(s->store, &st);
+        struct store_subject_state oldest = {.first = st.first};
+        if (subject.len > 0)
+            rc = store_subject_state(s->store, subject, &oldest);
+        if (rc != STORE_OK || oldest.first == 0 || oldest.first >= below)
+            break;
+        rc = store_remove(s->store, oldest.first, STORE_REMOVE, &removed);
+    }
+    return rc == STORE_NOT_FOUND ? STORE_OK : rc;
+}
+
+enum store_rc bulk_removal_roll_up(struct stream *s, slice subject, uint64_t seq)
+{
+    enum store_rc rc = purge_older(s, subject, seq);
+    /* A refusal would come too late: a memory store cannot bring back what the message has evicted. */
+    bool must_succeed = s->config.storage == STORE_MEMORY && !is_replicated(s);
+    return rc == STORE_NO_MEMORY && must_succeed ? remove_one_by_one(s, subject, seq) : rc;
 }
 
 /* ---- the end of an atomic batch ---- */
