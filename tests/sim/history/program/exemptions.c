@@ -101,7 +101,7 @@ static const struct exemption exemptions[] = {
     /* That difference makes a refused edit look as if it had taken effect. */
     {"floor-after-a-failed-removal", ALLOWED, "^S.C. state: /config/", "^edit.*overlaps a (delete|purge).*it has changed <C>",
      {"^consumer <C> .*'ack_policy':'all'", "^fetch <C> .*redelivers"}},
-    {"floor-after-a-failed-removal", ALLOWED, "^D state: /message", "CONSUMER.RESET.*overlaps.*\\[subject has more]",
+    {"floor-after-a-failed-removal", ALLOWED, "^D state: /message", "(^consumer|CONSUMER.RESET).*overlaps.*\\[subject has more]",
      {"expire_after"}},
     {"floor-after-a-failed-removal", ALLOWED, "^D state: /message", "^ack.*\\[subject has more]",
      {"REDRIVE(.|\n)*CONSUMER.RESET.*overlaps a (purge|delete)"}},
@@ -239,7 +239,7 @@ static const struct exemption exemptions[] = {
     {"abandoned-consumer-expires-later", ALLOWED, "^. state: /message",
      "\\[subject has more]",
      {"^update <S> .*'interest'", EVENT, "^update [MGH] .*('mirror':null|'sources':)|^delete"}},
-    {"abandoned-consumer-expires-later", ALLOWED, "^. state: /message", "^publish.*\\[<S> removed a new message]|^ack|^update <S> .*'interest'",
+    {"abandoned-consumer-expires-later", ALLOWED, "^. state: /message", "^publish.*\\[<S> removed a new message]|^ack|CONSUMER.RESET|^update <S> .*'interest'",
      {"^update <S> .*'interest'", EVENT, "^delete [MG]|'mirror':null|^update G .*'sources':"}},
     {"abandoned-consumer-expires-later", ALLOWED, "^[ST] state: /message", EVENT,
      {"^update <S> .*'interest'(.|\n)*(delete [MG]|'mirror':null|'sources':\\[])"}},

@@ -174,6 +174,8 @@ const struct production program_grammar[] = {
     {"failing", 2, "fast", "publish S fast(|_strict)(||_eob) [~messages]"},
     {"step", 4, "gives_up fast", "(~trouble|event S failed_allocation {~where});publish S fast(|_strict) [~messages]"},
     {"step", 6, "allocations", "event S failed_allocation {~where};(~change|~change|~query)"},
+    {"step", 4, "allocations memory rollup limits",
+     "event S failed_allocation {~where};publish S each [{'subject':'~subject','Nats-Rollup':'sub'}]"},
 
     /* A change is one request, which takes effect whole or not at all. */
     {"change", 30, "", "publish ~inlet each [{~content,&expectation}]"},
