@@ -77,9 +77,11 @@ void undo_note_position(struct consumer *c)
     store_progress(c->stream->store, &p);
     if (trim_positions(c, p.durable) != 0)
         memcpy(&last, b->ptr + b->len - sizeof last, sizeof last);
-    if (last.next == c->next)
+    /* A new filter applies from the stored cursor on, however far the consumer has looked beyond it. */
+    uint64_t next = stored_cursor(c) < c->next ? stored_cursor(c) : c->next;
+    if (last.next == next)
         b->len -= sizeof last;
-    buf_bytes(b, &(struct undo_position){p.written, c->next, removed_count(c)}, sizeof last);
+    buf_bytes(b, &(struct undo_position){p.written, next, removed_count(c)}, sizeof last);
 }
 
 /* Returns the lower position, where 0 stands for none. */
