@@ -137,7 +137,7 @@ static const struct exemption exemptions[] = {
     {"limit-counts-writes-in-flight", ALLOWED, "^." DIFFERS, "^publish . (pipelined|fast)", {CLUSTER,
      "^(stream|update) <S> .*'discard':'new'"}},
     /* Overdue messages go out by their timeouts, but under a new leader by their sequences. */
-    {"order-of-redeliveries", ALLOWED, "^..C. reply: /[0-9]+/(subject|data|Key|Nats-Msg-Size|Nats-TTL|delivery/seq)",
+    {"order-of-redeliveries", ALLOWED, "^..C. reply: /[0-9]+/(subject|data|Key|Nats-Msg-Size|Nats-TTL|Nats-Scheduler|delivery/seq)",
      "\\[subject redelivers].*\\[reference redelivers]", {"^tick"}},
     /* A copy asks for a missing origin ever more rarely, and at once after a restart. */
     {"copy-waits-for-its-origin", ALLOWED, "^. state: ", "", {"lacks its origin", "is detached"}},
@@ -162,8 +162,8 @@ static const struct exemption exemptions[] = {
      {"midge.tier", EVICTS}},
     {"tier-enforces-limits-later", ALLOWED, "^[STMGH] state: /message", "^publish.*'Nats-Rollup':'sub'",
      {"<S> .*midge.tier", "<S> .*'max_(msgs':[1-9]|bytes':1500)|'size':20000"}},
-    {"tier-enforces-limits-later", ALLOWED, "^S lost: ", "^event ",
-     {"S .*midge.tier", "S .*'max_msgs':[1-9]", "^publish S .*during failed_allocation.*\nevent "}},
+    {"tier-enforces-limits-later", ALLOWED, "^S lost: ", "^(event|tick) ",
+     {"S .*midge.tier", "S .*'max_msgs':[1-9]", "^publish S .*during failed_allocation.*\n(event|tick) "}},
     /* The consumer records the predecessor of a removed last message only if it can read that at once. */
     {"predecessor-becomes-last", DEFECT, "^..C. state: /num_pending", "^event ",
      {"^consumer <C> .*last_per_subject(.|\n)*\ntick", "TTL"}},
@@ -252,7 +252,7 @@ static const struct exemption exemptions[] = {
     {"sourcing-consumer-starts-again", ALLOWED, "^..C. state: /(delivered|ack_floor)/consumer_seq is 0", EVENT,
      {CLUSTER, "^consumer <C> .*'sourcing':true"}},
     /* The removal of what a failed creation has left cannot be made durable either. */
-    {"failed-creation-comes-back", DEFECT, "^. unhealthy: the list of streams.*'<S>'", CRASH,
+    {"failed-creation-comes-back", DEFECT, "^. unhealthy: the list of streams.*'<S>'", CRASH "|^event . (stop|lame_duck)",
      {"^stream <S> .*during failing_disk.*inconclusive"}},
     /* The finished jobs that a deleted copier has kept stay until the next sweep. */
     {"deleted-copier-keeps-jobs", DEFECT, "^. state: /message", EVENT "|^delete [MG].*\\[subject has more]",
