@@ -132,6 +132,8 @@ static const struct exemption exemptions[] = {
      {"^(stream|update) S .*'interest'", "^(stream|update) G .*'discard':'new'"}},
     /* Dead letters that are due together, or wait together for their stream, have no order. */
     {"order-of-dead-letters", ALLOWED, "^D state: /message/", "^(tick|stream D)|(during|^event).*\\[same last sequence]", {NULL}},
+    {"order-of-dead-letters", ALLOWED, "^D state: /message/Midge-Dead-Letter-Sequence", "\\[same last sequence]",
+     {"TERM(.|\n)*TERM(.|\n)*\nstream D", EVENT}},
     /* As in the Go server, a replicated stream counts the writes in flight against its limits, but not their
      * removals. */
     {"limit-counts-writes-in-flight", ALLOWED, "^." DIFFERS, "^publish . (pipelined|fast)", {CLUSTER,
