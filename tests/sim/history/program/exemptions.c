@@ -98,6 +98,8 @@ static const struct exemption exemptions[] = {
     /* The floor is derived again from the pending messages that come back. */
     {"floor-after-a-failed-removal", ALLOWED, " state: /ack_floor/consumer_seq|^S state: /message is null",
      "overlaps.*it has changed S.C", {"^consumer S.*('ack_policy':'all'|max_deliver)"}},
+    {"floor-after-a-failed-removal", ALLOWED, "^S.C. state: /ack_floor/consumer_seq", "overlaps a (purge|delete)",
+     {"^consumer <C> .*'ack_policy':'all'", "<C> .*max_deliver"}},
     /* That difference makes a refused edit look as if it had taken effect. */
     {"floor-after-a-failed-removal", ALLOWED, "^S.C. state: /config/", "^edit.*overlaps a (delete|purge).*it has changed <C>",
      {"^consumer <C> .*'ack_policy':'all'", "^fetch <C> .*redelivers"}},
