@@ -224,9 +224,11 @@ static const struct exemption exemptions[] = {
     /* A late progress report, or a longer ack wait, does not take back a redelivery that this leader has queued. */
     {"late-progress-report", ALLOWED, "^..C. reply: ", "^fetch.*\\[reference redelivers]", {"^tick",
      "^ack <C> \\+WPI|^edit <C> .*'ack_wait'", EVENT}},
-    /* The hop of a trace is a header, which counts against max_bytes. */
+    /* The hop of a trace is a header, which counts toward the message's size. */
     {"trace-hop-takes-room", ALLOWED, "^. state: /message", "^(publish|update|tick)",
      {CLUSTER, "Nats-Trace-Dest", "<S> .*'max_bytes':[1-9]"}},
+    {"trace-hop-takes-room", ALLOWED, DIFFERS "[^ ]*/Midge-Dead-Letter-Omitted is '[0-9]+', not '[0-9]+'", "",
+     {CLUSTER, "'size':[^}]*Nats-Trace-Dest|Nats-Trace-Dest[^}]*'size':"}},
     /* The ID of a redriven message ends with a nonce, without leading zeros. */
     {"redrive-id-varies-in-length", ALLOWED, "^S state: /message", "^(publish|update) S .*\\[same last sequence]",
      {"^api S.*REDRIVE", "S .*'workqueue'", "S .*'max_bytes':1500"}},
