@@ -190,6 +190,14 @@ static void test_cluster(void)
     open_twice("9438a35c/cluster-killed", SERVERS_MAX);
 }
 
+/* Sends the request once, because a repeat after a slow reply would have another effect. */
+static void change(struct go_server *g, const char *subject, const char *body)
+{
+    struct json *reply = go_request(g, subject, SLICE_EMPTY, slice_str(body));
+    CU_ASSERT(reply != NULL && json_get(reply, "error") == NULL);
+    json_free(reply);
+}
+
 /* The way back: the Go server reads today's tombstones, floors and erased records, from the blocks alone. */
 static void test_go_server_reads_recorded_removals(void)
 {
@@ -205,10 +213,10 @@ static void test_go_server_reads_recorded_removals(void)
                      "{\"name\":\"K\",\"subjects\":[\"k.*\"],\"max_msgs_per_subject\":1}"));
     json_free(go_api(&g, "STREAM.CREATE", "F", "{\"name\":\"F\",\"subjects\":[\"f\"],\"max_msgs\":3}"));
     for (size_t i = 0; i < sizeof subjects / sizeof subjects[0]; i++)
-        json_free(request(&g, subjects[i], NO_HEADERS, "text 1"));
-    json_free(request(&g, "$JS.API.STREAM.MSG.DELETE.K", NO_HEADERS, "{\"seq\":5}"));
-    json_free(request(&g, "$JS.API.STREAM.PURGE.F", NO_HEADERS, "{\"seq\":4}"));
-    json_free(request(&g, "f", NO_HEADERS, "text 2"));
+        change(&g, subjects[i], "text 1");
+    change(&g, "$JS.API.STREAM.MSG.DELETE.K", "{\"seq\":5}");
+    change(&g, "$JS.API.STREAM.PURGE.F", "{\"seq\":4}");
+    change(&g, "f", "text 2");
     go_stop(&g, SIGTERM);
     CU_ASSERT_EQUAL(shell(out, "rm %s/jetstream/*/streams/*/msgs/index.db", dir), 0);
     setenv("NATS_SERVER", go, 1);
