@@ -149,6 +149,16 @@ void consumer_update(struct consumer *c, struct consumer_config *config, int64_t
 
 /* ---- reset ---- */
 
+bool consumer_reset_waits(struct consumer *c, uint64_t seq)
+{
+    uint64_t first;
+    bool waits =
+        seq > 0 && c->config.deliver_policy == DELIVER_BY_START_TIME &&
+        store_seq_from_time(c->stream->store, js_time_ns(c->config.opt_start_time), &first) == STORE_AGAIN;
+    c->fetching |= waits;
+    return waits;
+}
+
 static bool may_start_at(const struct consumer *c, uint64_t seq, struct js_failure *f)
 {
     uint64_t first;
@@ -162,7 +172,8 @@ static bool may_start_at(const struct consumer *c, uint64_t seq, struct js_failu
     case DELIVER_BY_START_TIME:
         rc = store_seq_from_time(c->stream->store, js_time_ns(c->config.opt_start_time), &first);
         if (rc != STORE_OK)
-            return js_fail_text(f, JS_ERR_CONSUMER_INVALID_RESET, "%s", store_rc_text(rc));
+            return js_fail_text(f, JS_ERR_CONSUMER_INVALID_RESET, "%s",
+                                store_rc_text(rc == STORE_AGAIN ? STORE_UNAVAILABLE : rc));
         return seq >= first || js_fail_text(f, JS_ERR_CONSUMER_INVALID_RESET, "below start time");
     case DELIVER_LAST:
     case DELIVER_NEW:

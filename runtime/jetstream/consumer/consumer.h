@@ -272,6 +272,9 @@ bool consumer_paused(const struct consumer *, int64_t now);
  * new start. Returns false with a failure if the deliver policy forbids that start or the state cannot be
  * written. */
 bool consumer_reset(struct consumer *, uint64_t seq, int64_t now, uint64_t *at, struct js_failure *);
+/* Returns true if a tier has to download something before consumer_reset can compare `seq` with the start
+ * time. The consumer then asks for a run after the download has ended or stalled. */
+bool consumer_reset_waits(struct consumer *, uint64_t seq);
 /* Releases the pin of the pinned client, if there is one. */
 void consumer_unpin(struct consumer *, int64_t now);
 

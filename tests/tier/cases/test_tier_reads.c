@@ -1,6 +1,9 @@
 /* Reads, consumers and publishes that need messages in the tier. */
 #include "cases.h"
 
+#define RESET "$JS.API.CONSUMER.RESET.S.c"
+#define NEXT  "$JS.API.CONSUMER.MSG.NEXT.S.c"
+
 static void an_outage_shows_and_fails_only_requests(void)
 {
     open_with(1, TIER, TIERED ",\"allow_direct\":true,\"discard\":\"new\",\"max_msgs\":30");
@@ -56,31 +59,72 @@ static void the_last_of_each_subject_is_found(void)
                     "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"c\",\"ack_policy\":\"explicit\","
                     "\"deliver_policy\":\"last_per_subject\",\"filter_subject\":\"s.*\"}}",
                     "\"num_pending\":4"));
-    CU_ASSERT_TRUE(rig_expect(r, 0, "$JS.API.CONSUMER.MSG.NEXT.S.c", "", "message-17-"));
+    CU_ASSERT_TRUE(rig_expect(r, 0, NEXT, "", "message-17-"));
     NEED(rig_expect(r, 0, "$JS.API.STREAM.MSG.DELETE.S", "{\"seq\":17}", SUCCESS));
     CU_ASSERT_TRUE(rig_expect(r, 0, "$JS.API.CONSUMER.INFO.S.c", "", "\"num_ack_pending\":0"));
     rig_close(r);
 }
 
+static void restart_all(unsigned servers, enum sim_end how)
+{
+    for (unsigned i = 0; i < servers; i++)
+        restart(i, how);
+}
+
+/* Creates the consumer c, which starts at the time of message 11 of 20, in the middle of a segment. */
+static void open_with_a_start_by_time(unsigned servers)
+{
+    char fields[128];
+    open_with(servers, TIER, servers == 1 ? "\"num_replicas\":1" : "\"num_replicas\":3");
+    NEED(rig_publish(r, 0, 1, 10, 2, 100) && rig_publish(r, 0, 11, 15, 2, 100));
+    NEED(rig_await(r, 0, UPDATE, servers == 1 ? STREAM TIERED "}" : STREAM TIERED ",\"num_replicas\":3}",
+                   "\"config\""));
+    evict(16, 20, 2);
+    NEED(rig_await(r, 0, GET, "{\"seq\":11}", "\"time\":"));
+    const char *time = strstr(r->reply, "\"time\":") + strlen("\"time\":");
+    snprintf(fields, sizeof fields, "\"deliver_policy\":\"by_start_time\",\"opt_start_time\":%.*s",
+             (int)strcspn(time, ",}"), time);
+    restart_all(servers, SIM_END_STOP);
+    NEED(rig_await(r, 0, "$JS.API.CONSUMER.CREATE.S.c", consumer_with("c", fields), "\"num_pending\":10"));
+}
+
 /* Mirrors and sources take an earlier position in this reply for a sign of a recreated origin. */
 static void a_start_by_time_is_reported_after_a_download(void)
 {
-    char fields[128];
     for (unsigned servers = 1; servers <= 3; servers += 2) {
-        open_with(servers, TIER, servers == 1 ? "\"num_replicas\":1" : "\"num_replicas\":3");
-        NEED(rig_publish(r, 0, 1, 10, 2, 100) && rig_publish(r, 0, 11, 15, 2, 100));
-        NEED(rig_await(r, 0, UPDATE, servers == 1 ? STREAM TIERED "}" : STREAM TIERED ",\"num_replicas\":3}",
-                       "\"config\""));
-        evict(16, 20, 2);
-        NEED(rig_await(r, 0, GET, "{\"seq\":11}", "\"time\":"));
-        const char *time = strstr(r->reply, "\"time\":") + strlen("\"time\":");
-        snprintf(fields, sizeof fields, "\"deliver_policy\":\"by_start_time\",\"opt_start_time\":%.*s",
-                 (int)strcspn(time, ",}"), time);
-        for (unsigned i = 0; i < servers; i++)
-            restart(i, SIM_END_STOP);
-        NEED(
-            rig_await(r, 0, "$JS.API.CONSUMER.CREATE.S.c", consumer_with("c", fields), "\"num_pending\":10"));
+        open_with_a_start_by_time(servers);
         CU_ASSERT_PTR_NOT_NULL(strstr(r->reply, "\"delivered\":{\"consumer_seq\":0,\"stream_seq\":10}"));
+        rig_close(r);
+    }
+}
+
+/* Leaves c at the stream's end, so that no server has a reason to download the index of its start. */
+static void forget_the_start(unsigned servers)
+{
+    NEED(rig_expect(r, 0, RESET, "{\"seq\":20}", "\"reset_seq\":20") &&
+         rig_expect(r, 0, NEXT, "", "message-20-"));
+    rig_run(r, RIG_SECOND);
+    restart_all(servers, SIM_END_KILL);
+    NEED(rig_await(r, 0, "$JS.API.CONSUMER.INFO.S.c", "", "\"num_pending\":0"));
+    rig_run(r, 15 * RIG_SECOND);
+}
+
+static void a_reset_waits_for_the_index_of_its_start_time(void)
+{
+    for (unsigned servers = 1; servers <= 3; servers += 2) {
+        open_with_a_start_by_time(servers);
+        bucket->faults.delay = RIG_SECOND / 4;
+        forget_the_start(servers);
+        CU_ASSERT_TRUE(rig_expect(r, 0, RESET, "{\"seq\":10}", "below start time"));
+        forget_the_start(servers);
+        NEED(servers == 1 || rig_expect(r, 0, "$JS.API.CONSUMER.LEADER.STEPDOWN.S.c", "", SUCCESS));
+        CU_ASSERT_TRUE(rig_expect(r, 0, RESET, "{\"seq\":11}", "\"reset_seq\":11"));
+        CU_ASSERT_TRUE(rig_expect(r, 0, NEXT, "", "message-11-"));
+        forget_the_start(servers);
+        bucket->faults.down = true;
+        CU_ASSERT_TRUE(rig_await(r, 0, RESET, "{\"seq\":12}", "the tier is unavailable"));
+        NEED(rig_publish(r, 0, 21, 21, 2, 100));
+        CU_ASSERT_TRUE(rig_expect(r, 0, NEXT, "", "message-21-"));
         rig_close(r);
     }
 }
@@ -203,6 +247,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(publishes_remember_evicted_messages),
     UNIT_TEST(the_last_of_each_subject_is_found),
     UNIT_TEST(a_start_by_time_is_reported_after_a_download),
+    UNIT_TEST(a_reset_waits_for_the_index_of_its_start_time),
     UNIT_TEST(a_get_and_a_new_source_download_little),
     UNIT_TEST(a_source_resumes_after_a_crash_during_an_outage),
     UNIT_TEST(consumers_report_during_an_outage),

@@ -7,6 +7,7 @@
 #include "jetstream/stream/history.h"
 #include "jetstream/stream/policy.h"
 #include "store/format/bytes.h"
+#include "tier/tier.h"
 
 #include "base/turn_work.h"
 
@@ -204,6 +205,7 @@ static void run_engine(struct net_task *task, struct net_loop *l)
     c->run_queued = false;
     if (c->state != HOSTED_CONSUMER_RUNNING)
         return;
+    internal_sub_resume(&c->box); /* A reset may wait for the tier there. */
     if (c->replica != NULL && handover_holds(&c->replica->member.handover) && !consumer_counting(c->engine))
         return; /* A delivery that the step-down overtakes would be repeated only after its ack wait. */
     consumer_run(c->engine, now_of(c), budget);
@@ -427,24 +429,30 @@ static void on_reset_counted(struct consumer_waiter *waiter, struct hosted_consu
 }
 
 /* $JS.API.CONSUMER.RESET is answered here, not by the API: it stands in the order of acks and deliveries.
- * The reply waits for a count of the pending messages that takes more than one step. */
-static void reset(struct hosted_consumer *c, const struct consumer_request *r, int64_t now)
+ * The reply waits for a count of the pending messages that takes more than one step.
+ * Returns false if the request has to wait for a download from the tier. */
+static bool reset(struct hosted_consumer *c, const struct consumer_request *r, int64_t now)
 {
     struct js_failure why = {0};
     uint64_t seq = 0, at = 0;
     if (r->reply.len == 0)
-        return;
+        return true;
     stream_report_removals(c->stream->engine, now);
-    bool done = js_reset_read(r->data, &seq, &why) && consumer_reset(c->engine, seq, now, &at, &why);
+    bool valid = js_reset_read(r->data, &seq, &why);
+    const struct tier *tier = stream_tier(c->stream->engine);
+    if (valid && tier != NULL && consumer_reset_waits(c->engine, seq) && !tier_is_stalled(tier))
+        return false;
+    bool done = valid && consumer_reset(c->engine, seq, now, &at, &why);
     struct reset_waiter *w =
         done && !consumer_update_count(c->engine, now) ? malloc(sizeof *w + r->reply.len) : NULL;
     if (w == NULL) {
         reply_to_reset(c, r->reply, done ? at : 0, &why);
-        return;
+        return true;
     }
     *w = (struct reset_waiter){.waiter.fn = on_reset_counted, .at = at, .len = r->reply.len};
     memcpy(w->reply, r->reply.ptr, w->len);
     hosted_consumer_when_counted(c, &w->waiter);
+    return true;
 }
 
 bool hosted_consumer_serve(struct hosted_consumer *c, const struct internal_msg *l)
@@ -458,10 +466,10 @@ bool hosted_consumer_serve(struct hosted_consumer *c, const struct internal_msg 
     if (l->tag == TAG_PULL && early_pulls_hold(c, l))
         return true;
     int64_t now = now_of(c);
+    if (l->tag == TAG_RESET)
+        return reset(c, &r, now);
     if (l->tag == TAG_PULL)
         consumer_pull(c->engine, &r, now);
-    else if (l->tag == TAG_RESET)
-        reset(c, &r, now);
     else if (l->tag == TAG_ACK || l->tag == TAG_ACK_V2)
         consumer_ack(c->engine, &r, now);
     else if (l->tag == TAG_REDRIVE || l->tag == TAG_RELEASE)

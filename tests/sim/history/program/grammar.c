@@ -147,6 +147,9 @@ const struct production program_grammar[] = {
     {"step", 3, "invalid", "~invalid"},
     {"step", 4, "timers", "tick S - {};(|~event|~event)"},
     {"step", 4, "tier", "sleep S - {'ms':700}"},
+    {"step", 4, "tier reset", "consumer S.C1 durable {~acks,'deliver_policy':'by_start_time','opt_start_time':'<time ?>'};"
+                              "fetch S.C1 - {'batch':99,'no_wait':true};sleep S - {'ms':700};~event;"
+                              "api S.C1 CONSUMER.RESET.@ {'seq':'#<seq ?>'}"},
     {"step", 8, "!cluster", "~event;(|read S - {})"},
     {"step", 6, "cluster", "~event;(|read S - {})"},
     {"step", 2, "second_origin !own_feeder", "delete G - {};stream G ~replicas {'subjects':['g.>'],~window,&copy,&listener};~event;"
