@@ -29,6 +29,7 @@ struct log_impl {
     struct log_sink *sink; /* NULL after the queue has taken it over */
     struct log_queue *queue;
     struct log_format format;
+    bool json;
     uint64_t lost;
     struct limited limited[LIMITED_SLOTS];
 };
@@ -71,6 +72,8 @@ void log_bare(struct env *env, const char *text)
 
 slice log_prefix(char *buf, const struct log_line *line, bool colour)
 {
+    if (line->json)
+        return slice_make(buf, 0);
     size_t n = (size_t)snprintf(buf, LOG_PREFIX_MAX, "[%d] ", (int)getpid());
     if (line->format.timestamps)
         n += put_time(buf + n, LOG_PREFIX_MAX - n, line);
@@ -81,8 +84,9 @@ slice log_prefix(char *buf, const struct log_line *line, bool colour)
     return slice_make(buf, n + (size_t)more);
 }
 
-bool log_write_fd(int fd, bool is_socket, slice prefix, slice text, slice end)
+size_t log_write_some(int fd, bool is_socket, slice prefix, slice text, slice end)
 {
+    size_t written = 0;
     slice parts[3] = {prefix, text, end};
     struct iovec iov[3];
     for (int i = 0; i < 3; i++)
@@ -95,8 +99,9 @@ bool log_write_fd(int fd, bool is_socket, slice prefix, slice text, slice end)
         if (n < 0) {
             if (errno == EINTR)
                 continue;
-            return false;
+            break;
         }
+        written += (size_t)n;
         size_t left = (size_t)n;
         while (at < 3 && left >= iov[at].iov_len)
             left -= iov[at++].iov_len;
@@ -105,7 +110,12 @@ bool log_write_fd(int fd, bool is_socket, slice prefix, slice text, slice end)
             iov[at].iov_len -= left;
         }
     }
-    return true;
+    return written;
+}
+
+bool log_write_fd(int fd, bool is_socket, slice prefix, slice text, slice end)
+{
+    return log_write_some(fd, is_socket, prefix, text, end) == prefix.len + text.len + end.len;
 }
 
 /* ---- the small sinks ------------------------------------------------------------------------------------
@@ -118,14 +128,18 @@ static void sink_free(struct log_sink *s)
 
 struct fn_sink {
     struct log_sink sink;
-    log_fn fn;
+    log_fn fn; /* NULL: names_fn takes the lines */
+    log_names_fn names_fn;
     void *ctx;
 };
 
 static bool fn_write(struct log_sink *s, const struct log_line *line)
 {
     struct fn_sink *f = CONTAINER_OF(s, struct fn_sink, sink);
-    f->fn(f->ctx, line->level, line->wall_ns, line->text);
+    if (f->fn != NULL)
+        f->fn(f->ctx, line->level, line->wall_ns, line->text);
+    else
+        f->names_fn(f->ctx, line->level, &line->names, line->text);
     return true;
 }
 
@@ -190,6 +204,14 @@ void log_set_format(struct log *l, struct log_format format)
     pthread_mutex_unlock(&i->lock);
 }
 
+void log_set_json(struct log *l, bool json)
+{
+    struct log_impl *i = impl(l);
+    pthread_mutex_lock(&i->lock);
+    i->json = json;
+    pthread_mutex_unlock(&i->lock);
+}
+
 /* Takes the new sink; NULL (out of memory) leaves the old one. */
 static bool set_sink(struct log *l, struct log_sink *sink)
 {
@@ -197,7 +219,7 @@ static bool set_sink(struct log *l, struct log_sink *sink)
         return false;
     struct log_impl *i = impl(l);
     pthread_mutex_lock(&i->lock);
-    const struct log_line now = {.wall_ns = env_wall_ns(i->env), .format = i->format};
+    const struct log_line now = {.wall_ns = env_wall_ns(i->env), .format = i->format, .json = i->json};
     bool taken = i->queue == NULL || log_queue_sink(i->queue, sink, &now);
     struct log_sink *unused = taken ? i->sink : sink;
     if (i->queue == NULL)
@@ -220,6 +242,7 @@ static struct log_line line_now(struct log *l)
     struct log_line line = {.level = LOG_INF, .wall_ns = env_wall_ns(i->env)};
     pthread_mutex_lock(&i->lock);
     line.format = i->format;
+    line.json = i->json;
     pthread_mutex_unlock(&i->lock);
     return line;
 }
@@ -235,13 +258,24 @@ bool log_to_syslog(struct log *l, const char *remote, const char *tag, char *err
     return set_sink(l, log_sink_syslog(remote, tag, err));
 }
 
-bool log_to_fn(struct log *l, log_fn fn, void *ctx)
+static bool set_fn_sink(struct log *l, log_fn fn, log_names_fn names_fn, void *ctx)
 {
     struct fn_sink *f = calloc(1, sizeof *f);
     if (f == NULL)
         return false;
-    *f = (struct fn_sink){.sink = {.write = fn_write, .close = sink_free}, .fn = fn, .ctx = ctx};
+    *f = (struct fn_sink){
+        .sink = {.write = fn_write, .close = sink_free}, .fn = fn, .names_fn = names_fn, .ctx = ctx};
     return set_sink(l, &f->sink);
+}
+
+bool log_to_fn(struct log *l, log_fn fn, void *ctx)
+{
+    return set_fn_sink(l, fn, NULL, ctx);
+}
+
+bool log_to_names_fn(struct log *l, log_names_fn fn, void *ctx)
+{
+    return set_fn_sink(l, NULL, fn, ctx);
 }
 
 bool log_sink_reopen(struct log_sink *s, const struct log_line *now)
@@ -283,14 +317,15 @@ uint64_t log_lost(struct log *l)
 /* ---- writing --------------------------------------------------------------------------------------------
  */
 
-static void write_text(struct log *l, enum log_level level, slice text)
+static void write_text(struct log *l, enum log_level level, const struct log_names *names, slice text)
 {
     struct log_impl *i = impl(l);
     while (text.len > 0 && text.ptr[text.len - 1] == '\n')
         text.len--;
-    struct log_line line = {.level = level, .wall_ns = env_wall_ns(i->env), .text = text};
+    struct log_line line = {.level = level, .wall_ns = env_wall_ns(i->env), .names = *names, .text = text};
     pthread_mutex_lock(&i->lock);
     line.format = i->format;
+    line.json = i->json;
     struct log_queue *queue = i->queue;
     if (queue == NULL && !i->sink->write(i->sink, &line))
         i->lost++;
@@ -316,7 +351,7 @@ static bool is_control(slice text, size_t at)
 
 /* Writes control characters as \xNN, because names that users chose appear in many lines. A trace shows the
  * protocol's bytes as they are. */
-static void write_line(struct log *l, enum log_level level, slice text)
+static void write_line(struct log *l, enum log_level level, const struct log_names *names, slice text)
 {
     size_t count = 0, first = text.len;
     for (size_t i = 0; level != LOG_TRC && i < text.len; i++) {
@@ -330,7 +365,7 @@ static void write_line(struct log *l, enum log_level level, slice text)
         else
             *to++ = (char)text.ptr[i];
     }
-    write_text(l, level,
+    write_text(l, level, names,
                escaped != NULL ? slice_make(escaped, (size_t)(to - escaped)) : slice_first(text, first));
     free(escaped);
 }
@@ -360,20 +395,60 @@ __attribute__((format(printf, 2, 0))) static void text_format(struct text *t, co
     t->s = slice_make(t->heap != NULL ? t->heap : t->shortened, len);
 }
 
-void log_vat(struct log *l, enum log_level level, const char *fmt, va_list args)
+static const struct log_names no_names;
+
+__attribute__((format(printf, 4, 0))) static void write_format(struct log *l, enum log_level level,
+                                                               const struct log_names *names, const char *fmt,
+                                                               va_list args)
 {
     if (!log_enabled(l, level))
         return;
     struct text t;
     text_format(&t, fmt, args);
-    write_line(l, level, t.s);
+    write_line(l, level, names, t.s);
     free(t.heap);
+}
+
+void log_vat(struct log *l, enum log_level level, const char *fmt, va_list args)
+{
+    write_format(l, level, &no_names, fmt, args);
+}
+
+void log_about(struct log *l, enum log_level level, struct log_names names, const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    write_format(l, level, &names, fmt, args);
+    va_end(args);
+}
+
+static slice name_of(const char *field)
+{
+    return field != NULL ? slice_str(field) : SLICE_EMPTY;
+}
+
+void log_with_fields(struct log *l, enum log_level level, const struct log_fields *fields, const char *fmt,
+                     ...)
+{
+    struct log_names names = no_names;
+    if (fields != NULL)
+        names = (struct log_names){name_of(fields->problem), name_of(fields->account),
+                                   name_of(fields->stream), name_of(fields->consumer)};
+    va_list args;
+    va_start(args, fmt);
+    write_format(l, level, &names, fmt, args);
+    va_end(args);
+}
+
+void log_text_about(struct log *l, enum log_level level, struct log_names names, slice text)
+{
+    if (log_enabled(l, level))
+        write_line(l, level, &names, text);
 }
 
 void log_text(struct log *l, enum log_level level, slice text)
 {
-    if (log_enabled(l, level))
-        write_line(l, level, text);
+    log_text_about(l, level, no_names, text);
 }
 
 void log_at(struct log *l, enum log_level level, const char *fmt, ...)
@@ -418,7 +493,7 @@ void log_limited(struct log *l, enum log_level level, const char *fmt, ...)
     text_format(&t, fmt, args);
     va_end(args);
     if (limited_pass(l, t.s))
-        write_line(l, level, t.s);
+        write_line(l, level, &no_names, t.s);
     free(t.heap);
 }
 
@@ -429,5 +504,16 @@ void log_limited_key(struct log *l, enum log_level level, slice key, const char 
     va_list args;
     va_start(args, fmt);
     log_vat(l, level, fmt, args);
+    va_end(args);
+}
+
+void log_limited_about(struct log *l, enum log_level level, slice key, struct log_names names,
+                       const char *fmt, ...)
+{
+    if (!log_enabled(l, level) || !limited_pass(l, key))
+        return;
+    va_list args;
+    va_start(args, fmt);
+    write_format(l, level, &names, fmt, args);
     va_end(args);
 }

@@ -45,14 +45,27 @@ static bool file_open(struct file_sink *f)
     return true;
 }
 
+/* Removes the part of a line that a full disk has taken, so that the next line does not continue it. */
+static void take_back(struct file_sink *f, size_t written)
+{
+    struct stat st;
+    off_t end = lseek(f->fd, 0, SEEK_CUR);
+    bool is_last = end >= (off_t)written && fstat(f->fd, &st) == 0 && st.st_size == end;
+    if (!is_last || ftruncate(f->fd, end - (off_t)written) != 0)
+        f->size += (int64_t)written;
+}
+
 static bool put(struct file_sink *f, const struct log_line *line, slice end)
 {
-    char buf[LOG_PREFIX_MAX];
-    slice prefix = log_prefix(buf, line, false);
-    if (!log_write_fd(f->fd, false, prefix, line->text, end))
-        return false;
-    f->size += (int64_t)(prefix.len + line->text.len + end.len);
-    return true;
+    char buf[LOG_PREFIX_MAX], object[LOG_JSON_MAX];
+    slice prefix = log_prefix(buf, line, false), body = log_body(object, line);
+    size_t written = log_write_some(f->fd, false, prefix, body, end);
+    bool whole = written == prefix.len + body.len + end.len;
+    if (whole)
+        f->size += (int64_t)written;
+    else if (written > 0)
+        take_back(f, written);
+    return whole;
 }
 
 /* A line of the rotator itself, dated like the line that caused it. */
@@ -65,10 +78,9 @@ __attribute__((format(printf, 5, 6))) static void note(struct file_sink *f, cons
     int n = vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
     size_t len = n < 0 ? 0 : (size_t)n;
-    struct log_line line = *cause;
-    line.level = level;
-    line.text = slice_make(text, len < sizeof text ? len : sizeof text - 1);
-    put(f, &line, end);
+    const struct log_line line =
+        log_note(cause, level, slice_make(text, len < sizeof text ? len : sizeof text - 1));
+    put(f, &line, line.json ? SLICE_LIT("\n") : end);
 }
 
 static slice base_name(const char *path)

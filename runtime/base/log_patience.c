@@ -25,11 +25,9 @@ bool log_patiently(struct log_patience *p, const struct log_line *line, struct l
     int64_t start = log_patience_now();
     if (ok && p->muted_for > 0) {
         char text[96];
-        struct log_line note = *line;
         int n = snprintf(text, sizeof text, "%s was too slow: %llu lines were dropped", who,
                          (unsigned long long)p->lost);
-        note.level = LOG_WRN;
-        note.text = slice_make(text, (size_t)n);
+        const struct log_line note = log_note(line, LOG_WRN, slice_make(text, (size_t)n));
         ok = send(sink, &note);
     }
     ok = ok && send(sink, line);

@@ -15,7 +15,7 @@ struct item {
     struct log_line line;
     struct log_sink *sink;
     uint64_t dropped_after; /* lines that found the queue full while this item was its last */
-    uint8_t text[];
+    uint8_t text[];         /* the line's text and names */
 };
 
 struct log_queue {
@@ -29,9 +29,16 @@ struct log_queue {
     bool stopping;
 };
 
+static size_t size_for(const struct log_line *line)
+{
+    const struct log_names *n = &line->names;
+    return sizeof(struct item) + line->text.len + n->problem.len + n->account.len + n->stream.len +
+           n->consumer.len;
+}
+
 static size_t size_of(const struct item *item)
 {
-    return sizeof *item + item->line.text.len;
+    return size_for(&item->line);
 }
 
 /* ---- the thread ---- */
@@ -55,11 +62,9 @@ static bool carry_out(struct log_queue *q, const struct item *item)
 static void report_dropped(struct log_queue *q, const struct item *item)
 {
     char text[96];
-    struct log_line note = item->line;
     int n = snprintf(text, sizeof text, "The log was too slow: %llu lines were dropped",
                      (unsigned long long)item->dropped_after);
-    note.level = LOG_WRN;
-    note.text = slice_make(text, (size_t)n);
+    const struct log_line note = log_note(&item->line, LOG_WRN, slice_make(text, (size_t)n));
     q->sink->write(q->sink, &note);
 }
 
@@ -96,12 +101,18 @@ static void *serve(void *ctx)
 
 static struct item *item_new(enum item_kind kind, const struct log_line *line)
 {
-    struct item *item = calloc(1, sizeof *item + line->text.len);
+    struct item *item = calloc(1, size_for(line));
     if (item == NULL)
         return NULL;
     item->kind = kind;
     item->line = *line;
-    item->line.text = slice_make(memcpy(item->text, slice_ptr(line->text), line->text.len), line->text.len);
+    struct log_names *n = &item->line.names;
+    slice *const parts[] = {&item->line.text, &n->problem, &n->account, &n->stream, &n->consumer};
+    uint8_t *to = item->text;
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
+        *parts[i] = slice_make(memcpy(to, slice_ptr(*parts[i]), parts[i]->len), parts[i]->len);
+        to += parts[i]->len;
+    }
     return item;
 }
 

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #define PIECE 4096 /* a pipe that is writable takes so much at once */
+_Static_assert(LOG_JSON_MAX <= PIECE, "A reader that stops must not cut a JSON line");
 
 struct stderr_sink {
     struct log_sink sink;
@@ -40,24 +41,25 @@ static bool send_line(struct log_sink *sink, const struct log_line *line)
 {
     const slice end = SLICE_LIT("\n");
     struct stderr_sink *s = CONTAINER_OF(sink, struct stderr_sink, sink);
-    char buf[LOG_PREFIX_MAX];
-    slice prefix = log_prefix(buf, line, s->colour);
-    if (prefix.len + line->text.len + end.len <= PIECE && !s->cut)
-        return is_writable() && log_write_fd(STDERR_FILENO, false, prefix, line->text, end);
+    char buf[LOG_PREFIX_MAX], object[LOG_JSON_MAX];
+    slice prefix = log_prefix(buf, line, s->colour), body = log_body(object, line);
     if (s->cut && !send_pieces(end))
         return false;
-    s->cut = true;
-    s->cut = !(send_pieces(prefix) && send_pieces(line->text) && send_pieces(end));
+    s->cut = false;
+    if (prefix.len + body.len + end.len <= PIECE)
+        return is_writable() && log_write_fd(STDERR_FILENO, false, prefix, body, end);
+    s->cut = !(send_pieces(prefix) && send_pieces(body) && send_pieces(end));
     return !s->cut;
 }
 
 static bool stderr_write(struct log_sink *sink, const struct log_line *line)
 {
     struct stderr_sink *s = CONTAINER_OF(sink, struct stderr_sink, sink);
-    char buf[LOG_PREFIX_MAX];
+    char buf[LOG_PREFIX_MAX], object[LOG_JSON_MAX];
     if (s->has_reader)
         return log_patiently(&s->patience, line, sink, send_line, "standard error");
-    return log_write_fd(STDERR_FILENO, false, log_prefix(buf, line, s->colour), line->text, SLICE_LIT("\n"));
+    return log_write_fd(STDERR_FILENO, false, log_prefix(buf, line, s->colour), log_body(object, line),
+                        SLICE_LIT("\n"));
 }
 
 static void sink_free(struct log_sink *s)

@@ -143,13 +143,13 @@ static slice syslog_prefix(const struct syslog_sink *s, const struct log_line *l
 static bool send_line(struct log_sink *sink, const struct log_line *line)
 {
     struct syslog_sink *s = CONTAINER_OF(sink, struct syslog_sink, sink);
-    char buf[HOST_MAX + 160];
-    slice prefix = syslog_prefix(s, line, buf, sizeof buf);
+    char buf[HOST_MAX + 160], object[LOG_JSON_MAX];
+    slice prefix = syslog_prefix(s, line, buf, sizeof buf), body = log_body(object, line);
     int64_t start = log_patience_now();
     for (int attempt = 0; attempt < 2 && log_patience_now() - start <= LOG_SLOW_NS; attempt++) {
         if (s->fd < 0 && reconnect(s) < 0)
             return false;
-        if (log_write_fd(s->fd, true, prefix, line->text, SLICE_LIT("\n")))
+        if (log_write_fd(s->fd, true, prefix, body, SLICE_LIT("\n")))
             return true;
         close(s->fd);
         s->fd = -1;

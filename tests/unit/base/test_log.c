@@ -1,11 +1,13 @@
 /* The log: layout, levels, file rotation, reopening, syslog, rate limits. */
-#include "base/log.h"
+#include "base/log_fields.h"
 #include "unit.h"
 #include <dirent.h>
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <regex.h>
+#include <signal.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <time.h>
@@ -568,13 +570,131 @@ static void test_syslog_errors(void)
     log_free(l);
 }
 
+static struct log *json_log(struct clock_env *w, int64_t size_limit)
+{
+    char err[LOG_ERROR_MAX];
+    struct log *l = log_new(&w->env);
+    folder_make();
+    log_set_format(l, (struct log_format){.utc = true});
+    log_set_json(l, true);
+    CU_ASSERT_TRUE_FATAL(log_to_file(l, path_of("a.log"), size_limit, 0, err));
+    return l;
+}
+
+#define JSON_HEAD(level) "{\"time\":\"2026-11-24T02:24:18.326632781Z\",\"level\":\"" level "\",\"pid\":%d,"
+
+static void test_json_has_the_fields_that_are_set(void)
+{
+    char want[1024], stream[] = "S\"\\\x1b\xff\xc3\xa4\xe2\x80\xa8";
+    struct clock_env w = world();
+    struct log *l = json_log(&w, 0);
+    CU_ASSERT_TRUE(log_start_writer(l));
+    log_with_fields(l, LOG_WRN, &(struct log_fields){"unread", "A", stream, ""}, "line %d\n\"}", 1);
+    memset(stream, 'x', sizeof stream - 1);
+    log_text(l, LOG_ERR, SLICE_LIT("a\0b"));
+    log_free(l);
+    snprintf(want, sizeof want,
+             JSON_HEAD("warning") "\"problem\":\"unread\",\"account\":\"A\",\"stream\":"
+                                  "\"S\\\"\\\\\\u001b\\ufffd\xc3\xa4\\u2028\",\"message\":\"line "
+                                  "1\\n\\\"}\"}\n" JSON_HEAD("error") "\"message\":\"a\\u0000b\"}\n",
+             getpid(), getpid());
+    CU_ASSERT_STRING_EQUAL(content("a.log"), want);
+    folder_remove();
+}
+
+static void test_a_long_json_line_is_cut_between_characters(void)
+{
+    static const char *const fillers[] = {"x", "\"", "\xf0\x9f\x90\x9d", "\xff", "\n"};
+    static char text[6000];
+    for (size_t i = 0; i < 6 * sizeof fillers / sizeof fillers[0]; i++) {
+        struct clock_env w = world();
+        struct log *l = json_log(&w, 0);
+        const char *filler = fillers[i / 6];
+        for (size_t k = 0; k < sizeof text - 1; k++)
+            text[k] = filler[k % strlen(filler)];
+        log_with_fields(l, LOG_INF, &(struct log_fields){text, text, text, text}, "%*s%s.", (int)(i % 6), "",
+                        text);
+        log_free(l);
+        const char *line = content("a.log");
+        CU_ASSERT(strlen(line) > 4080 && strlen(line) <= 4096);
+        CU_ASSERT_TRUE(
+            matches(line, "^\\{\"time\":\"[^\"]*\",\"level\":\"info\",\"pid\":[0-9]+(,\"[a-z]+\":\" "
+                          "*(x|\\\\[\"n]|\xf0\x9f\x90\x9d|\\\\ufffd)+\"){5},\"truncated\":true}\n$"));
+        folder_remove();
+    }
+}
+
+static void test_the_lines_of_the_log_itself_are_json(void)
+{
+    struct clock_env w = world();
+    struct log *l = json_log(&w, 300);
+    log_about(l, LOG_INF, log_stream(SLICE_LIT("A"), SLICE_LIT("S")), "%300s", "");
+    log_free(l);
+    CU_ASSERT_TRUE(
+        matches(content("a.log"), "^\\{[^}]*\"pid\":[0-9]+,\"message\":\"Rotated log, [^}]*\"}\n$"));
+    folder_remove();
+}
+
+static void test_a_full_disk_leaves_no_part_of_a_line(void)
+{
+    struct rlimit old;
+    struct clock_env w = world();
+    struct log *l = json_log(&w, 0);
+    CU_ASSERT_EQUAL_FATAL(getrlimit(RLIMIT_FSIZE, &old), 0);
+    signal(SIGXFSZ, SIG_IGN);
+    log_inf(l, "first");
+    int limited = setrlimit(RLIMIT_FSIZE, &(struct rlimit){150, old.rlim_max});
+    log_inf(l, "%200s", "second");
+    CU_ASSERT(setrlimit(RLIMIT_FSIZE, &old) == 0 && limited == 0);
+    log_inf(l, "third");
+    CU_ASSERT_EQUAL(log_lost(l), 1);
+    log_free(l);
+    CU_ASSERT_TRUE(matches(content("a.log"), "^\\{[^{]*\"first\"}\n\\{[^{]*\"third\"}\n$"));
+    folder_remove();
+}
+
+static void test_json_follows_the_header_of_syslog(void)
+{
+    char err[LOG_ERROR_MAX], url[160], buf[512];
+    struct clock_env w = world();
+    struct log *l = json_log(&w, 0);
+    struct sockaddr_un sa = {.sun_family = AF_UNIX};
+    snprintf(sa.sun_path, sizeof sa.sun_path, "%s/socket", folder);
+    snprintf(url, sizeof url, "unix://%s", sa.sun_path);
+    int fd = socket(AF_UNIX, SOCK_DGRAM, 0);
+    CU_ASSERT_EQUAL_FATAL(bind(fd, (struct sockaddr *)&sa, sizeof sa), 0);
+    CU_ASSERT_TRUE_FATAL(log_to_syslog(l, url, "t", err));
+    log_wrn(l, "a\nb");
+    receive(fd, buf, sizeof buf);
+    CU_ASSERT_TRUE(matches(buf, "^<4>.* t\\[[0-9]+\\]: \\{\"time\":.*\"message\":\"a\\\\nb\"}\n$"));
+    close(fd);
+    log_free(l);
+    folder_remove();
+}
+
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_levels),          UNIT_TEST(test_long_line),      UNIT_TEST(test_layout),
-    UNIT_TEST(test_local_time),      UNIT_TEST(test_rotation),       UNIT_TEST(test_purge_is_exact),
-    UNIT_TEST(test_rotate_at_start), UNIT_TEST(test_rotation_fails), UNIT_TEST(test_reopen),
-    UNIT_TEST(test_open_error),      UNIT_TEST(test_colours),        UNIT_TEST(test_limited),
-    UNIT_TEST(test_syslog_stuck),    UNIT_TEST(test_stderr_stuck),   UNIT_TEST(test_syslog_remote),
-    UNIT_TEST(test_syslog_tcp),      UNIT_TEST(test_syslog_errors),
+    UNIT_TEST(test_levels),
+    UNIT_TEST(test_long_line),
+    UNIT_TEST(test_layout),
+    UNIT_TEST(test_local_time),
+    UNIT_TEST(test_rotation),
+    UNIT_TEST(test_purge_is_exact),
+    UNIT_TEST(test_rotate_at_start),
+    UNIT_TEST(test_rotation_fails),
+    UNIT_TEST(test_reopen),
+    UNIT_TEST(test_open_error),
+    UNIT_TEST(test_colours),
+    UNIT_TEST(test_limited),
+    UNIT_TEST(test_syslog_stuck),
+    UNIT_TEST(test_stderr_stuck),
+    UNIT_TEST(test_syslog_remote),
+    UNIT_TEST(test_syslog_tcp),
+    UNIT_TEST(test_syslog_errors),
+    UNIT_TEST(test_json_has_the_fields_that_are_set),
+    UNIT_TEST(test_a_long_json_line_is_cut_between_characters),
+    UNIT_TEST(test_the_lines_of_the_log_itself_are_json),
+    UNIT_TEST(test_a_full_disk_leaves_no_part_of_a_line),
+    UNIT_TEST(test_json_follows_the_header_of_syslog),
 };
 
 UNIT_MAIN("log", tests)
