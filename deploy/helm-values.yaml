@@ -9,6 +9,9 @@ config:
       pvc:
         size: 10Gi
   merge:
+    # A user with permissions cannot make JetStream or a responder publish where that user may not. The Go server lacks this key.
+    hardening:
+      check_targets: true
     # `midge cluster` needs this user. Clients without credentials use the default account.
     accounts:
       $SYS:

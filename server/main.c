@@ -2,6 +2,7 @@
  *
  * main blocks the signals that matter, starts the server on its own threads and then waits for signals. The
  * server asks for its end by one more signal to this thread, so there is one place that waits. */
+#include "base/log_fields.h"
 #include "base/arena.h"
 #include "base/config_tree.h"
 #include "net/env_uv.h"
@@ -83,6 +84,14 @@ static unsigned loop_count(struct log *log)
     return n < 1 ? 1 : n > NET_LOOPS_MAX ? NET_LOOPS_MAX : (unsigned)n;
 }
 
+/* The log still writes to stderr, whose reader expects JSON lines. */
+static void warn_in_json(struct log *log, const struct options_report *report)
+{
+    log_set_json(log, true);
+    for (const struct options_message *m = report->warnings.first; m != NULL; m = m->next)
+        log_text(log, LOG_WRN, m->text);
+}
+
 /* Options from the file and the flags, or NULL; what is wrong is told on stderr. With `strict` warnings are
  * wrong, too. */
 static struct options *load(struct program *p, bool strict)
@@ -101,7 +110,10 @@ static struct options *load(struct program *p, bool strict)
     }
     if (o == NULL)
         tell(SLICE_LIT("nats-server: "));
-    tell(text);
+    if (o != NULL && o->log_json)
+        warn_in_json(p->log, &report);
+    else
+        tell(text);
     options_report_done(&report);
     return o;
 }
@@ -407,6 +419,8 @@ static int check(struct program *p)
     }
     for (size_t i = 0; (wrong = options_advice(o, i)) != NULL; i++)
         fprintf(stderr, "nats-server: warning: %s\n", wrong);
+    for (size_t i = 0; p->flags.values[FLAG_ADVICE].on && (wrong = options_hints(o, i)) != NULL; i++)
+        fprintf(stderr, "nats-server: advice: %s\n", wrong);
     fprintf(stderr, "nats-server: configuration file %.*s is valid (%.*s)\n", LOG_SLICE(o->config_file),
             LOG_SLICE(o->digest));
     options_free(o);

@@ -38,6 +38,7 @@ static const struct flag_name {
     {"c", FLAG_CONFIG, TEXT},
     {"config", FLAG_CONFIG, TEXT},
     {"t", FLAG_CHECK, BOOLEAN},
+    {"advice", FLAG_ADVICE, BOOLEAN},
     {"sl", FLAG_SIGNAL, TEXT},
     {"signal", FLAG_SIGNAL, TEXT},
     {"client_advertise", FLAG_CLIENT_ADVERTISE, TEXT},
@@ -319,7 +320,7 @@ enum flags_action flags_action(const struct flags *f, struct arena *arena, slice
         return of_word;
     if (v[FLAG_SIGNAL].text.len > 0)
         return FLAGS_SIGNAL;
-    if (!v[FLAG_CHECK].on)
+    if (!v[FLAG_CHECK].on && !v[FLAG_ADVICE].on)
         return FLAGS_START;
     if (v[FLAG_CONFIG].text.len > 0)
         return FLAGS_CHECK;

@@ -412,6 +412,7 @@ struct options {
     bool debug, trace, trace_verbose, trace_headers;
     bool logtime; /* true */
     bool logtime_utc;
+    bool log_json; /* log_format */
     slice log_file;
     int64_t log_size_limit; /* 0: no rotation */
     int64_t log_max_files;  /* log_max_num, 0: keep all */
@@ -437,6 +438,8 @@ const char *options_check(const struct options *o);
 
 /* What is allowed but hardly meant, for the log and -t: the texts from i = 0 on, then NULL. */
 const char *options_advice(const struct options *o, size_t i);
+/* Returns in the same way what else could be hardened. Only --advice prints it. */
+const char *options_hints(const struct options *o, size_t i);
 
 /* Returns whether the WebSocket port admits a peer whose certificate this block, which may be NULL, refuses.
  */

@@ -14,25 +14,6 @@ bool opt_is_loopback(slice host)
            slice_eq_str(host, "localhost");
 }
 
-/* The credentials of the mqtt block guard only its own port. */
-static bool bypasses_mqtt_login(const struct options *o)
-{
-    const struct opt_listener *l = &o->mqtt.l;
-    bool guarded =
-        l->port != 0 && (l->user.len > 0 || l->token.len > 0 || (l->tls != NULL && l->tls->verify));
-    return guarded && !options_auth_required(o) && !(o->tls != NULL && o->tls->verify);
-}
-
-static bool bypasses_mqtt_login_locally(const struct options *o)
-{
-    return bypasses_mqtt_login(o) && opt_is_loopback(o->host);
-}
-
-static bool bypasses_mqtt_login_remotely(const struct options *o)
-{
-    return bypasses_mqtt_login(o) && !opt_is_loopback(o->host);
-}
-
 static bool refuses_all(const struct options *o)
 {
     return o->max_connections == 0;
@@ -79,6 +60,14 @@ static bool trusts_gateways(const struct options *o)
     "TLS certificate chain and hostname of solicited " whose \
     " will not be verified. DO NOT USE IN PRODUCTION!"
 
+static const char *what_is_open(const struct options *o, enum opt_urgency urgency, size_t i)
+{
+    const char *listeners = opt_open_listeners(o, urgency);
+    if (listeners != NULL && i-- == 0)
+        return listeners;
+    return opt_open_guard(o, urgency, i);
+}
+
 const char *options_advice(const struct options *o, size_t i)
 {
     static const struct {
@@ -86,10 +75,6 @@ const char *options_advice(const struct options *o, size_t i)
         const char *text;
     } rules[] = {
         {is_open, "authorization: the user, password or token is empty, so any client may connect"},
-        {bypasses_mqtt_login_remotely,
-         "the MQTT port needs credentials, but anybody can use the same topics on the NATS port without any"},
-        {bypasses_mqtt_login_locally, "the MQTT port needs credentials, but local programs can use the same "
-                                      "topics on the NATS port without any"},
         {refuses_all, "max_connections is not above 0: every client is refused; without it 65536 are served"},
         {below_0_max_control_line, "max_control_line is below 0: 4096 is used"},
         {below_0_ping_interval_ns, "ping_interval is below 0: 2 minutes are used"},
@@ -104,5 +89,10 @@ const char *options_advice(const struct options *o, size_t i)
         if (rules[rule].holds(o) && i-- == 0)
             return rules[rule].text;
     }
-    return opt_open_guard(o, i);
+    return what_is_open(o, OPT_WARNING, i);
+}
+
+const char *options_hints(const struct options *o, size_t i)
+{
+    return what_is_open(o, OPT_HINT, i);
 }

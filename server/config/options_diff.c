@@ -795,6 +795,8 @@ static void compare_first(struct compare *c)
     free_bool(c, OPTIONS_AREA_LOG, "trace_headers", a->trace_headers, b->trace_headers);
     free_bool(c, OPTIONS_AREA_LOG, "logtime", a->logtime, b->logtime);
     free_bool(c, OPTIONS_AREA_LOG, "logtime_utc", a->logtime_utc, b->logtime_utc);
+    if (a->log_json != b->log_json)
+        changed(c, OPTIONS_AREA_LOG, "Reloaded: log_format = %s", b->log_json ? "json" : "text");
     free_number(c, OPTIONS_AREA_CONNECTIONS, "max_connections", a->max_connections_given,
                 b->max_connections_given);
 }

@@ -231,15 +231,14 @@ static bool any_user(const struct options *o, bool (*holds)(const struct user_co
     return false;
 }
 
-const char *opt_open_guard(const struct options *o, size_t i)
+const char *opt_open_guard(const struct options *o, enum opt_urgency urgency, size_t i)
 {
     const struct hardening *h = &o->hardening;
-    bool jwts = o->operator.operator_count> 0,
-         mqtt = o->mqtt.l.port != 0; /* The users of JWTs are not known yet. */
+    bool jwts = opt_operator_mode(&o->operator); /* The users of JWTs are not known yet. */
+    bool mqtt = o->mqtt.l.port != 0, streams = o->jetstream.enabled;
     bool mappings = jwts, rates = rate_limit_applies(&o->rate_limit) || any_user(o, has_rate), quotas = false;
-    const struct opt_jetstream_limits *server = &o->jetstream.limits;
     bool has_peers = o->leafnodes.port != 0 || o->cluster.port != 0;
-    bool consumer_limits = jwts || server->max_ack_pending > 0;
+    bool consumer_limits = jwts || o->jetstream.limits.max_ack_pending > 0;
     for (size_t k = 0; k < o->account_count; k++) {
         const struct account_jetstream *js = &o->accounts[k].jetstream;
         mappings |= o->accounts[k].mapping_count > 0;
@@ -247,52 +246,55 @@ const char *opt_open_guard(const struct options *o, size_t i)
         quotas |= js->enabled && (js->max_storage > 0 || js->max_memory > 0) && !js->max_bytes_required;
         consumer_limits |= js->enabled && (js->max_ack_pending > 0 || (js->max_consumers > 0 && has_peers));
     }
+    bool restricted = any_user(o, reaches_past_its_list), confined = any_user(o, may_be_confined_leaf);
     const struct {
-        bool open;
+        bool open, warns;
         const char *text;
     } guards[] = {
-        {!h->check_targets && o->jetstream.enabled && (jwts || any_user(o, reaches_past_its_list)),
+        {!h->check_targets && streams && (jwts || restricted), restricted,
          "a user of the JetStream API can make the server publish where that user may not: set "
          "hardening.check_targets"},
-        {o->dead_letter_subjects.count == 0 && o->jetstream.enabled &&
-             (jwts || any_user(o, reaches_past_its_list)),
+        {o->dead_letter_subjects.count == 0 && streams && (jwts || restricted), false,
          "a consumer keeps its dead-letter subject after its creator has lost that permission: set "
          "dead_letter_subjects"},
-        {!h->require_callout_permissions && o->callout != NULL && o->has_default_permissions,
+        {!h->require_callout_permissions && o->callout != NULL && o->has_default_permissions, true,
          "default_permissions do not apply to the users of the auth callout: set "
          "hardening.require_callout_permissions"},
-        {!h->hide_bearer_jwts && jwts,
+        {!h->hide_bearer_jwts && jwts, false,
          "events, and services that are imported with `share`, get the bearer JWTs of clients: set "
          "hardening.hide_bearer_jwts"},
-        {!h->confine_leaf_mqtt && mqtt && o->leafnodes.port != 0 &&
-             (jwts || any_user(o, may_be_confined_leaf)),
+        {!h->confine_leaf_mqtt && mqtt && o->leafnodes.port != 0 && (jwts || confined), confined,
          "a leaf node can get MQTT sessions and topics beyond its allow lists: set "
          "hardening.confine_leaf_mqtt"},
         {!h->match_websocket_tls && (options_websocket_asks_less(o, o->leafnodes.tls) ||
                                      options_websocket_asks_less(o, o->mqtt.l.tls)),
+         true,
          "the verify and pinned_certs of leafnodes and mqtt do not apply on the WebSocket port: set "
          "hardening.match_websocket_tls"},
-        {!h->map_wills && mqtt && mappings,
+        {!h->map_wills && mqtt && mappings, false,
          "MQTT wills ignore the mappings of their account: set hardening.map_wills"},
-        {!h->charge_wills && mqtt && rates, "MQTT wills pass the rate limits: set hardening.charge_wills"},
-        {!h->limit_consumers && o->jetstream.enabled && consumer_limits,
+        {!h->charge_wills && mqtt && rates, false,
+         "MQTT wills pass the rate limits: set hardening.charge_wills"},
+        {!h->limit_consumers && streams && consumer_limits, false,
          "`max_ack_pending: -1` and some direct consumers pass the limits on consumers: set "
          "hardening.limit_consumers"},
-        {o->proxy_protocol && o->proxy_senders.count == 0,
+        {o->proxy_protocol && o->proxy_senders.count == 0, !opt_is_loopback(o->host),
          "any client can choose its address with a PROXY header: set proxy_protocol_from"},
-        {quotas && o->jetstream.enabled && o->cluster.port != 0,
+        {quotas && streams && o->cluster.port != 0, false,
          "an account can exceed its quota by raising num_replicas: set its max_bytes_required"},
         {o->prof_port != 0 && !(o->prof_tls && o->http_password.len > 0) &&
              !opt_is_loopback(o->prof_host.len > 0 ? o->prof_host : o->host),
+         true,
          "prof_port is not protected from other machines: set prof_host, or prof_tls and http_password"},
         {(o->http_port != 0 || o->https_port != 0) && o->http_password.len == 0 && !o->http_local_only &&
              !opt_is_loopback(o->http_host) && (o->cluster.port != 0 || o->gateway.port != 0),
+         false,
          "the monitoring port shows the streams of all servers without a password: set http_password or "
          "http_local_only"},
     };
     for (size_t k = 0; k < sizeof guards / sizeof guards[0]; k++) {
-        if (guards[k].open && i-- == 0)
+        if (guards[k].open && guards[k].warns == (urgency == OPT_WARNING) && i-- == 0)
             return guards[k].text;
     }
-    return i == 0 ? first_empty_list(o) : NULL;
+    return i == 0 && urgency == OPT_WARNING ? first_empty_list(o) : NULL;
 }

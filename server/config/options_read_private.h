@@ -159,8 +159,14 @@ bool opt_read_dead_letter_subjects(struct opt_reader *r, void *into, const struc
 const char *opt_check_hardening(const struct options *o);
 /* Returns whether the permissions, which may be NULL, have an empty allow list, which allows everything. */
 bool opt_has_empty_list(const struct permissions_config *p);
-/* Returns the i-th warning about a guard that the options leave open, or NULL after the last. */
-const char *opt_open_guard(const struct options *o, size_t i);
+enum opt_urgency {
+    OPT_WARNING, /* The configuration itself has a guard, and shows that somebody can pass it. */
+    OPT_HINT,    /* It depends on users, tokens, features or networks that the configuration does not show. */
+};
+/* Returns the i-th text of that urgency about a guard that the options leave open, or NULL after the last. */
+const char *opt_open_guard(const struct options *o, enum opt_urgency urgency, size_t i);
+/* Returns a text that names each listener without credentials beside one with them, or NULL. */
+const char *opt_open_listeners(const struct options *o, enum opt_urgency urgency);
 /* Returns whether only this machine can reach a listener on that host. */
 bool opt_is_loopback(slice host);
 

@@ -204,6 +204,17 @@ static bool set_trace_headers(struct opt_reader *r, void *into, const struct cfg
     return true;
 }
 
+static bool set_log_format(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    slice name = e->value->type == CFG_STRING ? e->value->string : SLICE_EMPTY;
+    bool json = slice_eq_str(name, "json");
+    if (json || slice_eq_str(name, "text"))
+        ((struct options *)into)->log_json = json;
+    else if (!e->value->used) /* Earlier releases accept a variable of this name. */
+        opt_error(r, e->value, "log_format must be text or json, got %s", opt_show(r, e->value));
+    return true;
+}
+
 static bool set_tls(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     ((struct options *)into)->tls = opt_read_tls(r, e->value);
@@ -411,6 +422,8 @@ static const struct opt_key keys[] = {
     OPT_KEY("logtime", OPT_FIELD(OPT_BOOL, logtime), OPT_DEFAULT(true), OPT_LIVE,
             "Start each log line with the time."),
     OPT_KEY("logtime_utc", OPT_FIELD(OPT_BOOL, logtime_utc), OPT_NONE, OPT_LIVE, "Log times in UTC."),
+    OPT_KEY("log_format", OPT_SET("`text` or `json`", set_log_format), OPT_UNSET("`text`"), OPT_LIVE,
+            "midge only. With `json`, each log line is a [JSON object](operations.md#json-lines)."),
     OPT_KEY("log_file logfile", OPT_FIELD(OPT_STRING, log_file), OPT_UNSET("standard error"), OPT_LIVE,
             "File to log to."),
     OPT_KEY("log_size_limit logfile_size_limit", OPT_FIELD(OPT_SIZE, log_size_limit),

@@ -1,23 +1,23 @@
 #include "server/embed/embed_log.h"
 
+#include "base/log_fields.h"
 #include "server/process/log_open.h"
 
 #include <stdio.h>
 
 static _Thread_local bool in_callback;
 
-static void relay(void *ctx, enum log_level level, int64_t wall_ns, slice text)
+static void relay(void *ctx, enum log_level level, const struct log_names *names, slice text)
 {
     static const enum midge_log_level levels[] = {
         [LOG_FTL] = MIDGE_LOG_FATAL, [LOG_ERR] = MIDGE_LOG_ERROR, [LOG_WRN] = MIDGE_LOG_WARNING,
         [LOG_INF] = MIDGE_LOG_INFO,  [LOG_DBG] = MIDGE_LOG_DEBUG, [LOG_TRC] = MIDGE_LOG_TRACE};
     struct embed_log *l = ctx;
-    (void)wall_ns;
     pthread_mutex_lock(&l->lock);
     if (level == LOG_FTL && l->fatal.text[0] == '\0')
         snprintf(l->fatal.text, sizeof l->fatal.text, "%.*s", LOG_SLICE(text));
     if (l->configured != NULL)
-        log_text(l->configured, level, text);
+        log_text_about(l->configured, level, *names, text);
     pthread_mutex_unlock(&l->lock);
     if (l->callback == NULL)
         return;
@@ -29,7 +29,7 @@ static void relay(void *ctx, enum log_level level, int64_t wall_ns, slice text)
 bool embed_log_open(struct embed_log *l, struct env *env, midge_log_fn *callback, void *user)
 {
     *l = (struct embed_log){.lines = log_new(env), .callback = callback, .user = user, .env = env};
-    if (l->lines == NULL || !log_to_fn(l->lines, relay, l)) {
+    if (l->lines == NULL || !log_to_names_fn(l->lines, relay, l)) {
         log_free(l->lines);
         return false;
     }

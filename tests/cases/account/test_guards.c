@@ -41,14 +41,24 @@ static const char *example(bool hardened)
     return replaced(text, "dead_letter_subjects", "#");
 }
 
-static const char *warnings_of(const char *config)
+static const char *texts_of(const char *config, const char *(*source)(const struct options *, size_t))
 {
     const char *all = "", *one;
     struct options *o = sim_options_of(config);
-    for (size_t i = 0; (one = options_advice(o, i)) != NULL; i++)
+    for (size_t i = 0; (one = source(o, i)) != NULL; i++)
         all = token_format("%s%s\n", all, one);
     options_free(o);
     return all;
+}
+
+static const char *warnings_of(const char *config)
+{
+    return texts_of(config, options_advice);
+}
+
+static const char *all_advice_of(const char *config)
+{
+    return token_format("%s%s", warnings_of(config), texts_of(config, options_hints));
 }
 
 static void test_the_example_sets_every_switch_and_gets_no_warning(void)
@@ -56,25 +66,73 @@ static void test_the_example_sets_every_switch_and_gets_no_warning(void)
     struct options *o = sim_options_of(example(true));
     CU_ASSERT_PTR_NULL(memchr(&o->hardening, false, sizeof o->hardening));
     CU_ASSERT_PTR_NULL(options_advice(o, 0));
+    CU_ASSERT_PTR_NULL(options_hints(o, 0));
     options_free(o);
     start(example(true));
     CU_ASSERT_FALSE(sim_server_reload(server, example(false)));
     end();
 }
 
-static void test_each_open_guard_gets_a_warning(void)
+static void test_each_open_guard_gets_advice(void)
 {
     static const char *const keys[] = {"check_targets",  "confine_leaf_mqtt",   "map_wills",
                                        "charge_wills",   "proxy_protocol_from", "dead_letter_subjects",
                                        "limit_consumers"};
     for (size_t i = 0; i < COUNT(keys); i++)
-        CU_ASSERT_EQUAL(occurrences(warnings_of(example(false)), keys[i]), 1);
-    const char *all = warnings_of(
+        CU_ASSERT_EQUAL(occurrences(all_advice_of(example(false)), keys[i]), 1);
+    const char *all = all_advice_of(
         LISTEN JETSTREAM
         "prof_port: 6060, http: 8222\ncluster { name: c, port: 6222, routes: [\"nats://h:1\"] }\n" ACCOUNT(
             "jetstream {max_file: 1M, max_consumers: 5}", ""));
     CU_ASSERT(strstr(all, "limit_consumers") && strstr(all, "prof_host") && strstr(all, "http_local_only") &&
               strstr(all, "max_bytes_required"));
+}
+
+static void test_only_what_the_configuration_shows_to_be_open_is_a_warning(void)
+{
+    const char *warnings = warnings_of(example(false));
+    CU_ASSERT(strstr(warnings, "check_targets") && strstr(warnings, "confine_leaf_mqtt"));
+    CU_ASSERT_PTR_NULL(strstr(warnings, "dead_letter_subjects"));
+    const char *ordinary =
+        LISTEN JETSTREAM "http: 8222\ncluster { name: c, port: 6222, routes: [\"nats://h:1\"] }\n" ACCOUNT(
+            "jetstream {max_file: 1M, max_consumers: 5}", "");
+    CU_ASSERT_STRING_EQUAL(warnings_of(ordinary), "");
+    CU_ASSERT_EQUAL(occurrences(all_advice_of(ordinary), "same subjects on the cluster port without any"), 1);
+}
+
+static void test_each_listener_without_credentials_is_named(void)
+{
+#define BROKER "server_name: s\n" JETSTREAM "mqtt { port: 1883, authorization { user: u, password: p } }\n"
+#define LOCAL  "listen: 127.0.0.1:4222\n"
+#define NEEDS  "the MQTT port needs credentials, but "
+    static const struct {
+        const char *config, *warning, *hint;
+    } rows[] = {
+        {BROKER, NEEDS "anybody can use the same topics on the NATS port without any\n", ""},
+        {BROKER LOCAL, "", NEEDS "local programs can use the same topics on the NATS port without any\n"},
+        {BROKER LOCAL "websocket { port: 80, no_tls: true }",
+         NEEDS "anybody can use the same topics on the WebSocket port without any, and so can local programs "
+               "on the NATS port\n",
+         ""},
+        {BROKER LOCAL "websocket { listen: 127.0.0.1:80, no_tls: true }",
+         NEEDS "local programs can use the same topics on the WebSocket and NATS ports without any\n", ""},
+        {BROKER "leafnodes { port: 7422 }\ncluster { name: c, port: 6222, routes: [\"nats://h:1\"] "
+                "}\ngateway { name: c, port: 7222 }",
+         NEEDS
+         "anybody can use the same topics on the NATS, leaf node, cluster and gateway ports without any\n",
+         ""},
+        {BROKER "authorization { token: t }\nwebsocket { port: 80, no_tls: true }\nleafnodes { port: 7422 }",
+         "", ""},
+        {"websocket { port: 80, no_tls: true, authorization { token: t } }",
+         "the WebSocket port needs credentials, but anybody can use the same subjects on the NATS port "
+         "without any\n",
+         ""},
+        {"websocket { port: 80, no_tls: true }\nleafnodes { port: 7422 }", "", ""},
+    };
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        CU_ASSERT_STRING_EQUAL(warnings_of(rows[i].config), rows[i].warning);
+        CU_ASSERT_STRING_EQUAL(texts_of(rows[i].config, options_hints), rows[i].hint);
+    }
 }
 
 static void test_empty_lists_are_not_silent(void)
@@ -1018,7 +1076,9 @@ static void test_an_erased_message_leaves_the_journal_and_the_raft_log(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(test_the_example_sets_every_switch_and_gets_no_warning),
-    UNIT_TEST(test_each_open_guard_gets_a_warning),
+    UNIT_TEST(test_each_open_guard_gets_advice),
+    UNIT_TEST(test_only_what_the_configuration_shows_to_be_open_is_a_warning),
+    UNIT_TEST(test_each_listener_without_credentials_is_named),
     UNIT_TEST(test_empty_lists_are_not_silent),
     UNIT_TEST(test_targets_keep_to_the_publish_list),
     UNIT_TEST(test_targets_follow_mappings_and_imports),

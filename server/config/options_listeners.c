@@ -1,0 +1,94 @@
+/* Compares the listeners of a configuration: all lead to the same subjects, so the credentials of one guard
+ * little while another asks for none. */
+#include "server/config/options_read_private.h"
+
+enum kind { MQTT, WEBSOCKET, NATS, LEAF, ROUTE, GATEWAY, KINDS };
+
+struct listener {
+    const char *name;
+    bool exists, guarded;
+    slice host;
+};
+
+static bool verifies(const struct opt_tls *tls)
+{
+    return tls != NULL && tls->verify;
+}
+
+static bool has_own_login(const struct opt_listener *l)
+{
+    return l->user.len > 0 || l->token.len > 0 || verifies(l->tls);
+}
+
+/* If only the system account has users, clients without credentials use the global account. */
+static bool has_only_system_users(const struct options *o)
+{
+    slice system = o->system_account.len > 0 ? o->system_account : SLICE_LIT("$SYS");
+    return !o->authorization && o->no_auth_user.len == 0 && o->oidc == NULL && o->account_count == 1 &&
+           slice_eq(o->accounts[0].name, system) && o->user.len + o->token.len == 0;
+}
+
+static void list_listeners(const struct options *o, struct listener all[KINDS])
+{
+    bool users = options_auth_required(o) && !has_only_system_users(o);
+    const struct opt_listener *mqtt = &o->mqtt.l, *ws = &o->websocket.l;
+    const struct opt_leafnodes *leaf = &o->leafnodes;
+    const struct opt_cluster *route = &o->cluster;
+    const struct opt_gateway *gateway = &o->gateway;
+    all[MQTT] = (struct listener){"MQTT", mqtt->port != 0, users || has_own_login(mqtt), mqtt->host};
+    all[WEBSOCKET] = (struct listener){"WebSocket", ws->port != 0, users || has_own_login(ws), ws->host};
+    all[NATS] = (struct listener){"NATS", true, users || verifies(o->tls), o->host};
+    all[LEAF] = (struct listener){"leaf node", leaf->port != 0,
+                                  users || leaf->login_count > 0 || verifies(leaf->tls), leaf->host};
+    all[ROUTE] = (struct listener){"cluster", route->port != 0, route->user.len > 0 || verifies(route->tls),
+                                   route->host};
+    all[GATEWAY] = (struct listener){"gateway", gateway->port != 0,
+                                     gateway->user.len > 0 || verifies(gateway->tls), gateway->host};
+}
+
+/* Returns "the A port", "the A and B ports" and so on for the kinds whose bits are set. */
+static slice ports_text(const struct options *o, const struct listener all[KINDS], unsigned kinds)
+{
+    bool several = (kinds & (kinds - 1)) != 0;
+    slice text = SLICE_LIT("the");
+    const char *separator = "";
+    for (unsigned k = 0; k < KINDS; k++) {
+        if ((kinds >> k & 1u) == 0)
+            continue;
+        text = arena_printf(o->arena, "%.*s%s %s", OPT_S(text), separator, all[k].name);
+        unsigned rest = kinds >> (k + 1);
+        separator = (rest & (rest - 1)) != 0 ? "," : " and";
+    }
+    return arena_printf(o->arena, "%.*s %s", OPT_S(text), several ? "ports" : "port");
+}
+
+const char *opt_open_listeners(const struct options *o, enum opt_urgency urgency)
+{
+    struct listener all[KINDS];
+    unsigned remote = 0, local = 0, first_guarded = 0;
+    list_listeners(o, all);
+    while (first_guarded <= NATS && !(all[first_guarded].exists && all[first_guarded].guarded))
+        first_guarded++;
+    for (unsigned k = 0; k < KINDS; k++) {
+        if (all[k].exists && !all[k].guarded)
+            *(opt_is_loopback(all[k].host) ? &local : &remote) |= 1u << k;
+    }
+    if (first_guarded > NATS || (remote | local) == 0)
+        return NULL;
+    /* The ports between servers are usually on a private network, unless this is a broker with a password for
+     * its devices. A proxy or any page in a local browser can reach a WebSocket port on loopback. */
+    unsigned inner = first_guarded == MQTT && !all[NATS].guarded ? 0 : 1u << ROUTE | 1u << GATEWAY;
+    bool warns = (remote & ~inner) != 0 || ((local >> WEBSOCKET & 1u) != 0 && !o->websocket.by_flag);
+    if (warns != (urgency == OPT_WARNING))
+        return NULL;
+    slice remote_ports = ports_text(o, all, remote), local_ports = ports_text(o, all, local);
+    slice open = remote != 0 ? remote_ports : local_ports;
+    slice text = arena_printf(o->arena,
+                              "the %s port needs credentials, but %s can use the same %s on %.*s without any",
+                              all[first_guarded].name, remote != 0 ? "anybody" : "local programs",
+                              first_guarded == MQTT ? "topics" : "subjects", OPT_S(open));
+    if (remote != 0 && local != 0)
+        text = arena_printf(o->arena, "%.*s, and so can local programs on %.*s", OPT_S(text),
+                            OPT_S(local_ports));
+    return text.ptr != NULL ? (const char *)text.ptr : "one port needs credentials, but another needs none";
+}
