@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/blocking.h"
 #include "base/log_queue_private.h"
+#include "base/log_repeats_private.h"
 #include <errno.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -32,6 +33,7 @@ struct log_impl {
     bool json;
     uint64_t lost;
     struct limited limited[LIMITED_SLOTS];
+    struct repeats repeats;
 };
 
 static struct log_impl *impl(struct log *l)
@@ -180,6 +182,7 @@ void log_free(struct log *l)
     if (l == NULL)
         return;
     struct log_impl *i = impl(l);
+    (void)log_report_repeats(l, true);
     if (i->queue != NULL)
         log_queue_free(i->queue);
     else
@@ -351,7 +354,7 @@ static bool is_control(slice text, size_t at)
 
 /* Writes control characters as \xNN, because names that users chose appear in many lines. A trace shows the
  * protocol's bytes as they are. */
-static void write_line(struct log *l, enum log_level level, const struct log_names *names, slice text)
+static void write_escaped(struct log *l, enum log_level level, const struct log_names *names, slice text)
 {
     size_t count = 0, first = text.len;
     for (size_t i = 0; level != LOG_TRC && i < text.len; i++) {
@@ -368,6 +371,35 @@ static void write_line(struct log *l, enum log_level level, const struct log_nam
     write_text(l, level, names,
                escaped != NULL ? slice_make(escaped, (size_t)(to - escaped)) : slice_first(text, first));
     free(escaped);
+}
+
+bool log_report_repeats(struct log *l, bool all)
+{
+    struct log_impl *i = impl(l);
+    for (;;) {
+        struct repeat r;
+        char text[REPEAT_TEXT_MAX + 96];
+        pthread_mutex_lock(&i->lock);
+        bool pending = i->repeats.pending > 0;
+        int64_t now = pending ? env_mono_ns(i->env) : 0;
+        bool due = pending && repeats_take(&i->repeats, now, all, &r);
+        pthread_mutex_unlock(&i->lock);
+        if (!due)
+            return pending;
+        const struct log_names names = repeat_names(&r);
+        memcpy(text, r.text, r.len);
+        int n = snprintf(text + r.len, sizeof text - r.len, " (%llu more %s in %lld s)",
+                         (unsigned long long)r.counted, r.counted == 1 ? "time" : "times",
+                         (long long)((r.last - r.since + NS_PER_S - 1) / NS_PER_S + (r.last == r.since)));
+        write_escaped(l, r.level, &names, slice_make(text, r.len + (size_t)n));
+    }
+}
+
+static void write_line(struct log *l, enum log_level level, const struct log_names *names, slice text)
+{
+    if (level != LOG_DBG && level != LOG_TRC)
+        (void)log_report_repeats(l, false);
+    write_escaped(l, level, names, text);
 }
 
 /* A text formatted into the caller's short buffer, or into the heap when it is longer. */
@@ -483,6 +515,43 @@ static bool limited_pass(struct log *l, slice key)
     return pass;
 }
 
+static bool count_repeat(struct log *l, enum log_level level, const struct log_names *names, slice line)
+{
+    struct log_impl *i = impl(l);
+    if (level == LOG_DBG || level == LOG_TRC || level == LOG_FTL)
+        return false;
+    uint64_t hash = hash_of(line);
+    pthread_mutex_lock(&i->lock);
+    bool counted = repeats_count(&i->repeats, level, names, line, hash, env_mono_ns(i->env));
+    pthread_mutex_unlock(&i->lock);
+    return counted;
+}
+
+bool log_count_repeat(struct log *l, enum log_level level, slice line)
+{
+    return count_repeat(l, level, &no_names, line);
+}
+
+static void write_or_count(struct log *l, enum log_level level, const struct log_names *names, slice text)
+{
+    if (count_repeat(l, level, names, text))
+        (void)log_report_repeats(l, false);
+    else
+        write_line(l, level, names, text);
+}
+
+__attribute__((format(printf, 5, 0))) static void write_limited(struct log *l, enum log_level level,
+                                                                slice key, const struct log_names *names,
+                                                                const char *fmt, va_list args)
+{
+    if (!log_enabled(l, level) || !limited_pass(l, key))
+        return;
+    struct text t;
+    text_format(&t, fmt, args);
+    write_or_count(l, level, names, t.s);
+    free(t.heap);
+}
+
 void log_limited(struct log *l, enum log_level level, const char *fmt, ...)
 {
     if (!log_enabled(l, level))
@@ -493,27 +562,23 @@ void log_limited(struct log *l, enum log_level level, const char *fmt, ...)
     text_format(&t, fmt, args);
     va_end(args);
     if (limited_pass(l, t.s))
-        write_line(l, level, &no_names, t.s);
+        write_or_count(l, level, &no_names, t.s);
     free(t.heap);
 }
 
 void log_limited_key(struct log *l, enum log_level level, slice key, const char *fmt, ...)
 {
-    if (!log_enabled(l, level) || !limited_pass(l, key))
-        return;
     va_list args;
     va_start(args, fmt);
-    log_vat(l, level, fmt, args);
+    write_limited(l, level, key, &no_names, fmt, args);
     va_end(args);
 }
 
 void log_limited_about(struct log *l, enum log_level level, slice key, struct log_names names,
                        const char *fmt, ...)
 {
-    if (!log_enabled(l, level) || !limited_pass(l, key))
-        return;
     va_list args;
     va_start(args, fmt);
-    write_format(l, level, &names, fmt, args);
+    write_limited(l, level, key, &names, fmt, args);
     va_end(args);
 }

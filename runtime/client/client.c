@@ -1,6 +1,7 @@
 #include "client/client_private.h"
 #include "client/closed.h"
 
+#include "client/log_peers.h"
 #include "net/addr.h"
 #include "websocket/websocket.h"
 
@@ -77,8 +78,6 @@ void client_log_at(struct client *c, enum log_level level, const char *fmt, ...)
 {
     char text[LOG_SHORT_LINE], *longer = NULL;
     va_list args;
-    if (!client_may_log(c, level))
-        return;
     va_start(args, fmt);
     int n = vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
@@ -87,7 +86,9 @@ void client_log_at(struct client *c, enum log_level level, const char *fmt, ...)
         vsnprintf(longer, (size_t)n + 1, fmt, args);
         va_end(args);
     }
-    log_at(c->host->log, level, "%s - %s", c->label, longer != NULL ? longer : text);
+    const char *whole = longer != NULL ? longer : text;
+    if (!log_client_repeats(c, level, slice_str(whole)) && client_may_log(c, level))
+        log_at(c->host->log, level, "%s - %s", c->label, whole);
     free(longer);
 }
 

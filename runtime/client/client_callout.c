@@ -8,6 +8,7 @@
 #include "client/client_private.h"
 #include "account/claimed.h"
 #include "client/client_view.h"
+#include "client/log_peers.h"
 #include "client/urls.h"
 #include "delivery/internal_sub.h"
 #include "identity/nkey.h"
@@ -87,11 +88,11 @@ static void end(struct callout *q, struct client_callout_result *r)
 static void refuse_as(struct callout *q, enum login_verdict verdict, const char *reason)
 {
     struct client_callout_result r = {.verdict = verdict, .reason = reason, .account = q->account};
-    if (reason[0] != '\0')
-        log_wrn(q->host->log, "%s", reason);
-    else
+    if (reason[0] == '\0')
         log_dbg(q->host->log, "Authorization callout response not received in time on account \"%.*s\"",
                 LOG_SLICE(q->config->account));
+    else if (!log_peer_repeats(q->host, LOG_WRN, "", slice_str(reason)))
+        log_wrn(q->host->log, "%s", reason);
     end(q, &r);
 }
 

@@ -2,14 +2,18 @@
  * It comes behind our INFO and before every byte of the client, those of TLS among them. */
 #include "client/client_private.h"
 
+#include "client/log_peers.h"
 #include "identity/restrictions.h"
 #include <midge/proxy.h>
+#include <stdio.h>
 
 #define HEADER_TIMEOUT_NS INT64_C(5000000000)
 
 static void fail(struct client *c, const char *before, const char *why)
 {
-    if (client_may_log(c, LOG_WRN))
+    char text[256];
+    snprintf(text, sizeof text, "Error reading PROXY protocol header: %s%s", before, why);
+    if (!log_client_repeats(c, LOG_WRN, slice_str(text)) && client_may_log(c, LOG_WRN))
         log_wrn(c->host->log, "Error reading PROXY protocol header from %s%s%s:%u: %s%s",
                 strchr(c->ip, ':') != NULL ? "[" : "", c->ip, strchr(c->ip, ':') != NULL ? "]" : "", c->port,
                 before, why);

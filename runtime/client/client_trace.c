@@ -1,5 +1,6 @@
 #include "account/oidc/token.h"
 #include "client/client_private.h"
+#include "client/log_peers.h"
 
 #include <stdlib.h>
 #include <strings.h>
@@ -8,7 +9,7 @@
 
 void client_log_parts(struct client *c, enum log_level level, const slice *parts, size_t count)
 {
-    if (!log_enabled(c->host->log, level) || !client_may_log(c, level))
+    if (!log_enabled(c->host->log, level))
         return;
     const char *label = c->label;
     size_t room = strlen(label) + 3;
@@ -22,7 +23,9 @@ void client_log_parts(struct client *c, enum log_level level, const slice *parts
     codec_out_put(&out, SLICE_LIT(" - "));
     for (size_t i = 0; i < count; i++)
         codec_out_put(&out, parts[i]);
-    log_text(c->host->log, level, codec_out_slice(&out));
+    slice line = codec_out_slice(&out);
+    if (!log_client_repeats(c, level, slice_from(line, strlen(label) + 3)) && client_may_log(c, level))
+        log_text(c->host->log, level, line);
     free(text);
 }
 

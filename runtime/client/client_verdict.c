@@ -1,6 +1,7 @@
 /* What a check of somebody's identity leads to. */
 #include "client/client_attempt.h"
 #include "client/client_view.h"
+#include "client/log_peers.h"
 
 #include <stdlib.h>
 
@@ -67,7 +68,7 @@ static void note(struct client *c, const struct auth *a)
         client_log(c, LOG_WRN, "OIDC token refused: %s", a->debug);
     else if (a->debug[0] != '\0')
         client_log(c, LOG_DBG, "%s", a->debug);
-    if (a->warning[0] != '\0')
+    if (a->warning[0] != '\0' && !log_peer_repeats(c->host, LOG_WRN, c->ip, slice_str(a->warning)))
         log_wrn(c->host->log, "%s", a->warning);
 }
 

@@ -32,16 +32,23 @@ static void end(struct websocket_upgrade *d, int64_t linger)
     net_conn_close(&d->conn, linger);
 }
 
-static void peer_text(const struct websocket_upgrade *d, char text[80])
+/* Logs a failed handshake, in the Go server's two layouts. Probes and scanners repeat theirs. */
+static void log_failure(const struct websocket_upgrade *d, bool of_tls, const char *why)
 {
-    struct env_addr peer;
-    char ip[INET6_ADDRSTRLEN];
-    text[0] = '\0';
-    if (d->conn.pipe == NULL || env_pipe_addrs(d->conn.pipe, NULL, &peer) < 0)
+    struct env_addr addr;
+    char ip[INET6_ADDRSTRLEN] = "", peer[80] = "", text[LOG_SHORT_LINE];
+    if (d->conn.pipe != NULL && env_pipe_addrs(d->conn.pipe, NULL, &addr) >= 0) {
+        net_addr_text(&addr, ip);
+        bool v6 = strchr(ip, ':') != NULL;
+        snprintf(peer, sizeof peer, "%s%s%s:%u", v6 ? "[" : "", ip, v6 ? "]" : "", net_addr_port(&addr));
+    }
+    snprintf(text, sizeof text, "websocket%s handshake error: %.900s", of_tls ? ": TLS" : "", why);
+    if (d->host->repeats(d->host->ctx, ip, slice_str(text)))
         return;
-    net_addr_text(&peer, ip);
-    bool v6 = strchr(ip, ':') != NULL;
-    snprintf(text, 80, "%s%s%s:%u", v6 ? "[" : "", ip, v6 ? "]" : "", net_addr_port(&peer));
+    if (of_tls)
+        log_err(d->host->log, "websocket: TLS handshake error from %s: %s", peer, why);
+    else
+        log_err(d->host->log, "%s - websocket handshake error: %s", peer, why);
 }
 
 /* ---- errors ---- */
@@ -62,10 +69,9 @@ static const char *status_text(int status)
 
 static void refuse(struct websocket_upgrade *d, const struct websocket_request *r)
 {
-    char text[512], date[TIME_TEXT_MAX], peer[80];
-    peer_text(d, peer);
+    char text[512], date[TIME_TEXT_MAX];
     if (r->reason[0] != '\0')
-        log_err(d->host->log, "%s - websocket handshake error: %s", peer, r->reason);
+        log_failure(d, false, r->reason);
     time_text_http(env_wall_ns(d->conn.loop->env), date);
     const char *status = status_text(r->status);
     int n =
@@ -83,9 +89,7 @@ static void refuse(struct websocket_upgrade *d, const struct websocket_request *
 /* As the HTTP library of the Go server answers it. */
 static void refuse_nonsense(struct websocket_upgrade *d)
 {
-    char peer[80];
-    peer_text(d, peer);
-    log_err(d->host->log, "%s - websocket handshake error: malformed HTTP request", peer);
+    log_failure(d, false, "malformed HTTP request");
     net_conn_send(&d->conn,
                   SLICE_LIT("HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\n"
                             "Connection: close\r\n\r\n400 Bad Request"));
@@ -144,10 +148,7 @@ static size_t on_bytes(struct net_conn *c, slice in)
         return len;
     }
     if (in.len > len) {
-        char peer[80];
-        peer_text(d, peer);
-        log_err(d->host->log, "%s - websocket handshake error: client sent data before handshake is complete",
-                peer);
+        log_failure(d, false, "client sent data before handshake is complete");
         end(d, 0);
         return in.len;
     }
@@ -189,13 +190,11 @@ bool websocket_upgrade_complete(struct websocket_upgrade *d, const struct websoc
 static void on_secured(struct net_conn *c, const char *error)
 {
     struct websocket_upgrade *d = upgrade_of(c);
-    char peer[80];
     if (error == NULL) {
         net_conn_start(c);
         return;
     }
-    peer_text(d, peer);
-    log_err(d->host->log, "websocket: TLS handshake error from %s: %s", peer, error);
+    log_failure(d, true, error);
     if (strstr(error, "does not look like a TLS handshake") != NULL && c->pipe != NULL) {
         static char text[] = "HTTP/1.0 400 Bad Request\r\n\r\nThis port requires TLS: use wss://.\n";
         const struct iovec iov = {.iov_base = text, .iov_len = sizeof text - 1};
@@ -207,11 +206,8 @@ static void on_secured(struct net_conn *c, const char *error)
 static void on_timeout(void *ctx)
 {
     struct websocket_upgrade *d = ctx;
-    char peer[80];
-    if (d->conn.tls != NULL && !net_tls_ready(d->conn.tls)) {
-        peer_text(d, peer);
-        log_err(d->host->log, "websocket: TLS handshake error from %s: i/o timeout", peer);
-    }
+    if (d->conn.tls != NULL && !net_tls_ready(d->conn.tls))
+        log_failure(d, true, "i/o timeout");
     end(d, 0);
 }
 

@@ -217,6 +217,7 @@ void check_stream(struct check *c, struct tree *tree, const struct tree_stream *
     *c = (struct check){.tree = tree, .stream = s};
     /* The files first, as they lie there: opening changes what the overlay shows of them. */
     bool good = tree_read_meta(tree, s, &c->opened, why);
+    c->needs_key = !good && has_key(c) && tree->opt->key.len + tree->opt->prev_key.len == 0;
     if (!good)
         check_add(c, FINDING(FINDING_DAMAGE, .file = ""), "%s", why);
     else

@@ -37,6 +37,7 @@ struct check {
     size_t count;
     size_t cap;
     size_t damages;
+    bool needs_key; /* The stream is encrypted and no key was given. That counts as its only damage. */
     struct block_seen *blocks;
     size_t block_count;
     uint64_t messages; /* that the opened store delivers */

@@ -6,8 +6,8 @@
 static void print_finding(struct tool *t, const struct check *c, const struct finding *f)
 {
     if (t->format == TOOL_TEXT) {
-        terminal_printf(t->out, "  %-7s %s%s", f->kind == FINDING_DAMAGE ? "DAMAGE" : "note", f->file,
-                        f->file[0] != 0 ? ": " : "");
+        terminal_printf(t->out, "  %-7s %s%s", f->kind == FINDING_DAMAGE && !c->needs_key ? "DAMAGE" : "note",
+                        f->file, f->file[0] != 0 ? ": " : "");
         if (f->has_offset)
             fprintf(t->out, "offset %llu: ", (unsigned long long)f->offset);
         terminal_printf(t->out, "%s\n", f->text);
@@ -33,7 +33,9 @@ static void print_check(struct tool *t, const struct check *c)
     if (t->format == TOOL_TEXT)
         terminal_printf(t->out, "%s/%s: %s messages, %s in %zu blocks: %s\n", c->stream->account,
                         c->stream->name, tool_count(c->messages, a), tool_bytes(c->bytes, b), c->block_count,
-                        c->damages > 0 ? "DAMAGED" : "sound");
+                        c->needs_key     ? "NOT CHECKED"
+                        : c->damages > 0 ? "DAMAGED"
+                                         : "sound");
     for (size_t i = 0; i < c->count; i++)
         print_finding(t, c, &c->findings[i]);
     if (t->format != TOOL_TEXT) {
@@ -80,7 +82,7 @@ int tool_verify(struct tool *t)
     struct tree tree;
     struct progress progress;
     uint64_t messages = 0, bytes = 0;
-    size_t damages = 0, damaged = 0;
+    size_t damages = 0, damaged = 0, unchecked = 0;
     struct copy_signs signs = {.tool = t};
     t->tree.found = print_copy_finding;
     t->tree.found_ctx = &signs;
@@ -96,7 +98,8 @@ int tool_verify(struct tool *t)
         messages += c.messages;
         bytes += c.bytes;
         damages += c.damages;
-        damaged += c.damages > 0;
+        damaged += c.damages > 0 && !c.needs_key;
+        unchecked += c.needs_key;
         progress_end(&progress, false); /* what is printed stands in its place */
         print_check(t, &c);
         progress_at(&progress, bytes);
@@ -108,8 +111,10 @@ int tool_verify(struct tool *t)
         char a[32], b[32];
         terminal_printf(t->out, "%zu streams, %s messages, %s: ", tree.count, tool_count(messages, a),
                         tool_bytes(bytes, b));
-        if (damages > 0)
+        if (damaged > 0)
             fprintf(t->out, "%zu streams are damaged\n", damaged);
+        else if (unchecked > 0)
+            fprintf(t->out, "%zu streams cannot be checked without --key\n", unchecked);
         else if (signs.ahead > 0)
             fprintf(t->out, "the files lack writes\n");
         else

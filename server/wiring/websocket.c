@@ -2,6 +2,7 @@
 
 #include "base/arena.h"
 #include "base/errtext.h"
+#include "client/log_peers.h"
 #include "client/client.h"
 #include "fabric/leaf/leaf_nodes.h"
 #include "net/addr.h"
@@ -86,6 +87,11 @@ static const struct websocket_upgrade_config *config_now(void *ctx)
 
 /* ---- connections ---- */
 
+static bool repeats(void *ctx, const char *address, slice text)
+{
+    return log_peer_repeats(((struct websocket_server *)ctx)->clients, LOG_ERR, address, text);
+}
+
 static void on_open(void *ctx, struct websocket_upgrade *d, const struct websocket_request *r)
 {
     struct websocket_server *s = ctx;
@@ -139,8 +145,12 @@ struct websocket_server *websocket_server_new(struct client_host *h, struct mqtt
         return NULL;
     s->clients = h;
     s->mqtt = mqtt;
-    s->upgrade = (struct websocket_upgrade_host){
-        .log = h->log, .config = config_now, .open = on_open, .ctx = s, .loops = s->loops};
+    s->upgrade = (struct websocket_upgrade_host){.log = h->log,
+                                                 .config = config_now,
+                                                 .open = on_open,
+                                                 .repeats = repeats,
+                                                 .ctx = s,
+                                                 .loops = s->loops};
     return s;
 }
 

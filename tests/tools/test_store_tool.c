@@ -343,6 +343,10 @@ static void test_errors(void)
             printf("%s: %s", asks[i].args, r.err);
         drop(&r);
     }
+    struct ran locked = run("verify " GOLDEN "encrypted-aes/store");
+    CU_ASSERT(locked.code == 2 && strstr(locked.out, "NOT CHECKED") != NULL &&
+              strstr(locked.out, "DAMAGE") == NULL);
+    drop(&locked);
     static const char *const commands[] = {"ls", "info", "dump", "verify", "repair", "bench"};
     for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++) {
         char want[64];

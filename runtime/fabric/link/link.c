@@ -3,6 +3,7 @@
 #include "client/host.h"
 #include "account/auth.h"
 #include "base/container_of.h"
+#include "client/log_peers.h"
 #include "delivery/run.h"
 #include "fabric/link/s2_layer_private.h"
 #include "fabric/link/peer_auth.h"
@@ -65,13 +66,16 @@ void link_log(const struct link *l, enum log_level level, const char *fmt, ...)
 {
     char text[1024], escaped[4 * sizeof text];
     va_list args;
-    if (!log_enabled(l->params->log, level) || !may_log(l, level))
+    if (!log_enabled(l->params->log, level))
         return;
     va_start(args, fmt);
     vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
     escape(text, escaped);
-    log_at(l->params->log, level, "%s - %s", l->label, escaped);
+    bool is_counted = level != LOG_DBG && level != LOG_TRC && l->conn.loop != NULL &&
+                      log_peer_repeats(client_loop_of(l->conn.loop)->host, level, l->ip, slice_str(escaped));
+    if (!is_counted && may_log(l, level))
+        log_at(l->params->log, level, "%s - %s", l->label, escaped);
 }
 
 /* ---- the end ---- */

@@ -1,5 +1,6 @@
 #include "jetstream/directory/stored.h"
 
+#include "base/log_fields.h"
 #include "base/sync_exemption.h"
 #include "jetstream/config/metadata.h"
 #include "store/files.h"
@@ -87,9 +88,10 @@ void stored_log_unsupported(struct stored_account a, const char *dir, const char
         log_wrn(log, "  Error unmarshalling %s metafile \"%s/meta.inf\": %s", what, dir,
                 why + sizeof decoding - 1);
     else
-        log_wrn(log, "  Detected unsupported %s '%.*s > %s%s%.*s': %s", what, LOG_SLICE(a.name), stream,
-                consumer.len > 0 ? " > " : "", (int)consumer.len,
-                consumer.len > 0 ? (const char *)consumer.ptr : "", why);
+        log_about(log, LOG_WRN, log_consumer(a.name, slice_str(stream), consumer),
+                  "  Detected unsupported %s '%.*s > %s%s%.*s': %s", what, LOG_SLICE(a.name), stream,
+                  consumer.len > 0 ? " > " : "", (int)consumer.len,
+                  consumer.len > 0 ? (const char *)consumer.ptr : "", why);
 }
 
 static bool read_consumer_document(struct found_consumer *c, slice json, struct js_failure *why)
@@ -209,13 +211,15 @@ void stored_free_consumers(struct found_consumer *c)
 
 int64_t stored_read_stream(struct stored_account a, slice stream, struct stream_config *config)
 {
-    char dir[DISK_PATH_MAX];
+    char dir[DISK_PATH_MAX], path[DISK_PATH_MAX];
     struct meta_file file = {0};
     struct js_failure why = {0};
     struct hash_key key = hash_key_of(stream);
     int64_t created = STORE_TIME_NONE;
+    /* A stream that is being created has a directory before it has meta.inf. The start reports a lost one. */
     bool ok = root_asset_path(a.root, &(struct asset_name){.account = a.name, .stream = stream}, dir) &&
-              root_has(a.root, dir) && load_document(a, dir, &key, stream, true, &file) &&
+              files_path(path, dir, "meta.inf") && root_has(a.root, path) &&
+              load_document(a, dir, &key, stream, true, &file) &&
               stream_meta_read(buf_view(&file.json), false, &created, config, &why);
     meta_free(&file);
     return ok ? created : STORE_TIME_NONE;

@@ -1,6 +1,7 @@
 /* Writes the status of Raft groups for info replies, health checks and /raftz. */
 #include "jetstream/raft_groups/manager_private.h"
 
+#include "base/log_fields.h"
 #include "jetstream/config/js_time.h"
 
 #include <midge/duration.h>
@@ -73,9 +74,10 @@ void js_group_log_waiting(const struct js_cluster *c, const struct raft_group *g
     if (stream.len == 0)
         log_wrn(log, "JetStream meta group %s", text);
     else /* There may be thousands of such groups. */
-        log_limited_key(log, LOG_WRN, slice_str(text), "JetStream cluster %s '%.*s > %.*s%s%.*s' %s",
-                        consumer.len > 0 ? "consumer" : "stream", LOG_SLICE(account), LOG_SLICE(stream),
-                        consumer.len > 0 ? " > " : "", LOG_SLICE(consumer), text);
+        log_limited_about(log, LOG_WRN, slice_str(text), log_consumer(account, stream, consumer),
+                          "JetStream cluster %s '%.*s > %.*s%s%.*s' %s",
+                          consumer.len > 0 ? "consumer" : "stream", LOG_SLICE(account), LOG_SLICE(stream),
+                          consumer.len > 0 ? " > " : "", LOG_SLICE(consumer), text);
 }
 
 /* A follower is healthy if it hears its leader, counts toward the quorum and keeps pace with the commits. */

@@ -521,6 +521,7 @@ static void refused(struct upstream *in, const struct answer *a, int64_t now)
         lower_level(in, now);
         return;
     }
+    const enum js_error before = in->error.error;
     if (a->has_error && js_error_code(e) != 0) {
         in->error.error = e;
         snprintf(in->error.text, sizeof in->error.text, "%.*s", (int)a->error.description.len,
@@ -528,10 +529,15 @@ static void refused(struct upstream *in, const struct answer *a, int64_t now)
     } else {
         js_fail_text(&in->error, setup_error(in), "%s", "invalid consumer create response");
     }
-    source_log(s, 2, "JetStream stream '%.*s > %.*s' cannot create a consumer for its %s '%.*s': %s",
+    /* An election causes that error for a moment. The table of problems reports a copy that stays stopped. */
+    int level = in->error.error == before ? 0 : in->error.error == JS_ERR_CLUSTER_NOT_AVAIL ? 1 : 2;
+    slice api = in->config->has_external ? in->config->external.api : SLICE_EMPTY;
+    source_log(s, level,
+               "JetStream stream '%.*s > %.*s' cannot create a consumer for its %s '%.*s'%s%.*s: %s",
                (int)s->account.len, (const char *)s->account.ptr, (int)s->config->name.len,
                (const char *)s->config->name.ptr, upstream_is_mirror(in) ? "mirror" : "source",
-               (int)in->config->name.len, (const char *)in->config->name.ptr, in->error.text);
+               (int)in->config->name.len, (const char *)in->config->name.ptr, api.len > 0 ? " at " : "",
+               (int)api.len, (const char *)slice_ptr(api), in->error.text);
     upstream_retry(in, true, now);
 }
 

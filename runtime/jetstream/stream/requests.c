@@ -249,19 +249,32 @@ bool stream_try_update(struct stream *s, const struct stream_config *next, slice
     return rc != STORE_AGAIN;
 }
 
+/* `midge tier` passes its commands as metadata, and removes them when they are done. A recovery is pinned, so
+ * only an update that names the pin ends it. */
+static bool is_lost_setting(const struct codec_json_pair *p, const struct stream_config *next)
+{
+    if (slice_eq_str(p->key, TIER_RECOVER_KEY) || slice_eq_str(p->key, TIER_READ_ONLY_KEY))
+        return js_metadata_get(&next->metadata, JS_PIN_KEY).len == 0;
+    return !slice_eq_str(p->key, JS_PIN_KEY) && !slice_eq_str(p->key, TIER_TAKE_OVER_KEY) &&
+           !slice_eq_str(p->key, TIER_RECLAIM_KEY) && !slice_eq_str(p->key, TIER_SKIP_KEY);
+}
+
 static void warn_of_removed_settings(struct stream *s, const struct stream_config *next)
 {
     enum { LINES_MAX = 16 };
     const struct codec_json_pair *p;
-    for (size_t at = 0, n = 0;
-         n < LINES_MAX && (p = js_metadata_next_omitted(&next->metadata, &s->config.metadata, &at)) != NULL;
-         n++)
+    for (size_t at = 0, n = 0; n < LINES_MAX && (p = js_metadata_next_omitted(
+                                                     &next->metadata, &s->config.metadata, &at)) != NULL;) {
+        if (!is_lost_setting(p, next))
+            continue;
+        n++;
         stream_log(s, 2,
                    "JetStream stream '%.*s > %.*s': an update has removed %.*s. The metadata " JS_PIN_KEY
                    "=true keeps the settings that an update omits",
                    (int)s->account.len, (const char *)s->account.ptr, (int)s->config.name.len,
                    (const char *)s->config.name.ptr, (int)slice_first(p->key, 64).len,
                    (const char *)p->key.ptr);
+    }
 }
 
 /* A consumer gets its stream's settings only when it is created or updated. */

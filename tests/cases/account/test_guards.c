@@ -633,10 +633,39 @@ static void test_a_flood_is_summarized(void)
     start(LISTEN ACCOUNT("", "permissions: {publish: a}"));
     struct sim_client *c = log_in("u");
     for (int i = 0; i < 1099; i++) /* One more line names the rule. */
-        sim_client_send(c, "PUB b 0\r\n\r\n");
+        sim_client_send(c, "PUB b%d 0\r\n\r\n", i);
     sim_server_run(server, 2 * SECOND);
     CU_ASSERT_EQUAL(in_log("10.0.1.1 - Too many errors, some are not logged: 1000 "), 1);
     end();
+}
+
+static void test_a_repeated_mistake_is_counted(void)
+{
+    static const struct {
+        uint16_t port;
+        const char *sent, *line, *count;
+    } rows[] = {
+        {4222, "CONNECT {\"user\":\"u\",\"pass\":\"wrong\"}\r\n", "authentication error",
+         "10.0.1.1 - authentication error - User \"u\" (10 more times in "},
+        {4222, "CONNECT {\"user\":\"u\",\"pass\":\"p\"}\r\nPUB b 0\r\n\r\n", "Publish Violation",
+         "/user:u\" - Publish Violation - Subject \"b\" (10 more times in "},
+        {7422, "CONNECT {\"user\":\"u\",\"pass\":\"wrong\"}\r\n", "authentication error",
+         "10.0.1.1 - authentication error - User \"u\" (10 more times in "},
+        {8080, "nonsense\r\n\r\n", "handshake error",
+         "10.0.1.1 - websocket handshake error: malformed HTTP request (10 more times in "},
+    };
+    for (size_t r = 0; r < COUNT(rows); r++) {
+        start(LISTEN "leafnodes { listen: \"10.0.0.1:7422\" }\nwebsocket { listen: \"10.0.0.1:8080\", "
+                     "no_tls: true }\n" ACCOUNT("", "permissions: {publish: a}"));
+        for (int i = 0; i < 15; i++) {
+            sim_client_send(sim_peer_new(server, rows[r].port), "%s", rows[r].sent);
+            sim_server_run(server, SECOND / 10);
+        }
+        CU_ASSERT_EQUAL(in_log(rows[r].line), 5);
+        sim_server_run(server, 11 * SECOND);
+        CU_ASSERT_EQUAL(in_log(rows[r].count), 1);
+        end();
+    }
 }
 
 static void test_the_log_escapes_what_a_terminal_obeys(void)
@@ -1003,7 +1032,8 @@ static void test_bearer_jwts_can_be_hidden(void)
     for (int hardened = 0; hardened < 2; hardened++) {
         const char *config =
             operator_config(1, hardened ? MQTT "hardening { hide_bearer_jwts: true }" : MQTT);
-        CU_ASSERT_EQUAL(occurrences(warnings_of(config), "hide_bearer_jwts"), !hardened);
+        CU_ASSERT_EQUAL(occurrences(all_advice_of(config), "hide_bearer_jwts"), !hardened);
+        CU_ASSERT_STRING_EQUAL(warnings_of(config), "");
         start(config);
         CU_ASSERT(push(account_jwt(TRUSTED, OWNER, 0, "")));
         struct sim_client *watcher = bearer(server, SYSTEM, 0, "");
@@ -1098,6 +1128,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_reload_withdraws_a_dead_letter_subject),
     UNIT_TEST(test_withheld_messages_are_counted_and_logged_once),
     UNIT_TEST(test_a_flood_is_summarized),
+    UNIT_TEST(test_a_repeated_mistake_is_counted),
     UNIT_TEST(test_the_log_escapes_what_a_terminal_obeys),
     UNIT_TEST(test_a_resumed_session_keeps_to_max_subscriptions),
     UNIT_TEST(test_a_go_hub_gets_no_queue_interest_that_it_refuses),

@@ -104,7 +104,7 @@ static void test_a_flood_of_violations_leaves_room_in_the_log(void)
     sim_server_log(s, log);
     struct sim_client *flood = sim_client_new(s, true), *other = sim_client_new(s, true);
     for (int i = 0; i < 1000; i++)
-        sim_client_send(flood, "PUB flood 0\r\n\r\nSUB flood 1\r\n");
+        sim_client_send(flood, "PUB flood%d 0\r\n\r\nSUB flood%d 1\r\n", i, i);
     CU_ASSERT_EQUAL(sim_client_count(flood, "Permissions Violation"), 2000);
     sim_client_send(other, "PUB other 0\r\n\r\n");
     sim_client_sync(other);
@@ -182,6 +182,8 @@ static void test_a_cluster_serves_api_requests_in_turn(void)
     sim_server_free(servers[0]);
 }
 
+#define LOGIN "authorization { user: peer, password: p }"
+
 static void test_a_flood_of_connections_leaves_room_in_the_log(void)
 {
     static const uint16_t ports[] = {6222, 7222, 7422};
@@ -191,13 +193,15 @@ static void test_a_flood_of_connections_leaves_room_in_the_log(void)
         FILE *log = open_memstream(&text, &len);
         struct sim_server *s = sim_server_new(
             1, 1,
-            "listen: \"10.0.0.1:4222\"\ncluster { name: c, listen: \"10.0.0.1:6222\" }\n"
-            "gateway { name: c, listen: \"10.0.0.1:7222\" }\nleafnodes { listen: \"10.0.0.1:7422\" }\n"
+            "listen: \"10.0.0.1:4222\"\ncluster { name: c, listen: \"10.0.0.1:6222\", " LOGIN " }\n"
+            "gateway { name: c, listen: \"10.0.0.1:7222\", " LOGIN
+            " }\nleafnodes { listen: \"10.0.0.1:7422\", " LOGIN " }\n"
             "accounts { SYS {} }\nsystem_account: SYS\n");
         sim_server_log(s, log);
         for (int i = 0; i < 2 * LOG_PORT_BURST; i++) {
             struct sim_client *peer = sim_peer_new(s, ports[p]);
-            sim_client_send(peer, "nonsense\r\n");
+            sim_client_send(peer, "CONNECT {\"user\":\"u%d\",\"pass\":\"wrong\",\"gateway\":\"%s\"}\r\n", i,
+                            ports[p] == 7222 ? "other" : ""); /* Equal lines would be counted in one. */
             if (i % 100 == 99)
                 sim_server_run(s, SECOND / 50);
         }

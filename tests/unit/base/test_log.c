@@ -1,5 +1,6 @@
 /* The log: layout, levels, file rotation, reopening, syslog, rate limits. */
 #include "base/log_fields.h"
+#include "base/log_repeats.h"
 #include "unit.h"
 #include <dirent.h>
 #include <fcntl.h>
@@ -423,6 +424,60 @@ static void test_limited(void)
     log_free(l);
 }
 
+#define SECOND INT64_C(1000000000)
+
+static void test_equal_lines_are_counted(void)
+{
+    struct clock_env w = world();
+    struct log *l = log_new(&w.env);
+    struct kept k = {0};
+    unsigned written = 0;
+    log_to_fn(l, keep, &k);
+    for (int i = 0; i < 750; i++, w.mono += SECOND / 10) {
+        written += !log_count_repeat(l, LOG_ERR, SLICE_LIT("wrong"));
+        (void)log_report_repeats(l, false);
+    }
+    CU_ASSERT(written == LOG_REPEATS_FREE && k.count == 2 && k.level == LOG_ERR);
+    CU_ASSERT_STRING_EQUAL(k.text, "wrong (600 more times in 60 s)");
+    CU_ASSERT_FALSE(log_count_repeat(l, LOG_ERR, SLICE_LIT("another")));
+    CU_ASSERT_TRUE(log_report_repeats(l, false));
+    w.mono += 10 * SECOND;
+    CU_ASSERT_FALSE(log_report_repeats(l, false));
+    CU_ASSERT_STRING_EQUAL(k.text, "wrong (45 more times in 5 s)");
+    for (int i = 0; i <= LOG_REPEATS_FREE; i++)
+        CU_ASSERT_EQUAL(log_count_repeat(l, LOG_ERR, SLICE_LIT("wrong")), i == LOG_REPEATS_FREE);
+    log_free(l);
+    CU_ASSERT_STRING_EQUAL(k.text, "wrong (1 more time in 1 s)");
+}
+
+static void test_other_lines_displace_no_count(void)
+{
+    struct clock_env w = world();
+    struct log *l = log_new(&w.env);
+    struct kept k = {0};
+    unsigned counted = 0;
+    log_to_fn(l, keep, &k);
+    for (int line = 0; line < 2 * LOG_REPEATS_ROWS; line++) {
+        for (int i = 0; i <= LOG_REPEATS_FREE; i++)
+            counted += log_count_repeat(l, LOG_WRN, slice_make(&line, sizeof line));
+    }
+    log_free(l);
+    CU_ASSERT(counted == LOG_REPEATS_ROWS && k.count == LOG_REPEATS_ROWS);
+}
+
+static void test_a_limited_line_that_goes_on_is_counted(void)
+{
+    struct clock_env w = world();
+    struct log *l = log_new(&w.env);
+    struct kept k = {0};
+    log_to_fn(l, keep, &k);
+    for (int i = 0; i < 60; i++, w.mono += SECOND)
+        log_limited(l, LOG_WRN, "waiting");
+    CU_ASSERT_EQUAL(k.count, LOG_REPEATS_FREE + 1);
+    CU_ASSERT_STRING_EQUAL(k.text, "waiting (10 more times in 10 s)");
+    log_free(l);
+}
+
 static void receive(int fd, char *buf, size_t room)
 {
     ssize_t n = recv(fd, buf, room - 1, 0);
@@ -617,9 +672,9 @@ static void test_a_long_json_line_is_cut_between_characters(void)
         log_free(l);
         const char *line = content("a.log");
         CU_ASSERT(strlen(line) > 4080 && strlen(line) <= 4096);
-        CU_ASSERT_TRUE(
-            matches(line, "^\\{\"time\":\"[^\"]*\",\"level\":\"info\",\"pid\":[0-9]+(,\"[a-z]+\":\" "
-                          "*(x|\\\\[\"n]|\xf0\x9f\x90\x9d|\\\\ufffd)+\"){5},\"truncated\":true}\n$"));
+        CU_ASSERT_TRUE(matches(line,
+                               "^\\{\"time\":\"[^\"]*\",\"level\":\"info\",\"pid\":[0-9]+(,\"[a-z]+\":\" "
+                               "*(x|\\\\[\"n]|\xf0\x9f\x90\x9d|\\\\ufffd)+\"){5},\"truncated\":true}\n$"));
         folder_remove();
     }
 }
@@ -690,6 +745,9 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_syslog_remote),
     UNIT_TEST(test_syslog_tcp),
     UNIT_TEST(test_syslog_errors),
+    UNIT_TEST(test_equal_lines_are_counted),
+    UNIT_TEST(test_other_lines_displace_no_count),
+    UNIT_TEST(test_a_limited_line_that_goes_on_is_counted),
     UNIT_TEST(test_json_has_the_fields_that_are_set),
     UNIT_TEST(test_a_long_json_line_is_cut_between_characters),
     UNIT_TEST(test_the_lines_of_the_log_itself_are_json),

@@ -2,6 +2,7 @@
 #include "jetstream/api/advisory.h"
 #include "jetstream/node/backup/backup.h"
 #include "jetstream/node/consumers/hosted_consumer.h"
+#include "jetstream/node/hosted/hosted_log.h"
 #include "jetstream/stream/bulk_removal.h"
 #include "jetstream/stream/history.h"
 #include "jetstream/stream/loss.h"
@@ -100,11 +101,12 @@ static void end(struct js_snapshot *s, const char *status, const char *error)
                                   .number = s->start};
     js_call_api(h->js_account, h->name, advise_end, ended);
     if (error != NULL)
-        log_wrn(log, "Snapshot for stream '%.*s > %s' failed: %s", LOG_SLICE(h->account->name), h->name,
-                error);
+        log_about(log, LOG_WRN, hosted_names(h, SLICE_EMPTY), "Snapshot for stream '%.*s > %s' failed: %s",
+                  LOG_SLICE(h->account->name), h->name, error);
     else
-        log_inf(log, "Completed snapshot of %" PRIu64 " messages for stream '%.*s > %s'",
-                backup_messages(s->backup), LOG_SLICE(h->account->name), h->name);
+        log_about(log, LOG_INF, hosted_names(h, SLICE_EMPTY),
+                  "Completed snapshot of %" PRIu64 " messages for stream '%.*s > %s'",
+                  backup_messages(s->backup), LOG_SLICE(h->account->name), h->name);
     release(s);
 }
 

@@ -1,6 +1,7 @@
 #include "jetstream/node/clustered/clustered_goals.h"
 
 #include "base/arena.h"
+#include "base/log_fields.h"
 #include "jetstream/assignments/group_builder.h"
 #include "jetstream/node/clustered/clustered_api.h"
 #include "jetstream/node/clustered/clustered_holder.h"
@@ -290,9 +291,9 @@ static void run_failed(struct js_clustered *c, struct js_goal *g)
     bool absent = g->result == JS_GOAL_ABSENT, passes = !g->revocable && js_failure_is_memory(&g->failure);
     bool only_copy = g->result == JS_GOAL_FAILED && g->founds && g->replica->group.memory;
     if (!absent || !g->shared)
-        log_wrn(c->node->options.log, "JetStream could not run '%.*s > %.*s%s%.*s': %s", LOG_SLICE(account),
-                LOG_SLICE(g->name), g->consumer.len > 0 ? " > " : "", ROOT_TEXT(g->consumer),
-                g->failure.text);
+        log_about(c->node->options.log, LOG_WRN, log_consumer(account, g->name, g->consumer),
+                  "JetStream could not run '%.*s > %.*s%s%.*s': %s", LOG_SLICE(account), LOG_SLICE(g->name),
+                  g->consumer.len > 0 ? " > " : "", ROOT_TEXT(g->consumer), g->failure.text);
     if (!g->shared && !passes && (g->revocable || g->client != NULL))
         report_failure(c, account, g);
     if (!g->shared || passes || absent || (g->replica != NULL && !g->led))

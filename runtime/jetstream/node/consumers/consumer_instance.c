@@ -2,6 +2,7 @@
 #include "jetstream/directory/stored.h"
 #include "jetstream/group_log/consumer_state_json.h"
 #include "jetstream/node/consumers/hosted_consumer.h"
+#include "jetstream/node/hosted/hosted_log.h"
 #include "jetstream/stream/epoch_facts.h"
 #include "jetstream/stream/policy.h"
 #include "store/consumer/state_log.h"
@@ -55,11 +56,12 @@ static enum store_rc fall_back(struct consumer_instance *c, struct hosted_stream
 {
     const struct consumer_state *state = consumer_store_state(c->state);
     bool has_position = state->delivered.stream > 0;
-    log_wrn(s->shard->node->options.log, "JetStream consumer '%.*s > %s > %.*s' has %s %s and %s",
-            LOG_SLICE(s->account->name), s->name, LOG_SLICE(name), fault[0] == 'e' ? "an" : "a", fault,
-            has_position ? "falls back to its last good state"
-            : c->logged  ? "takes its state from its Raft log"
-                         : "delivers the stream's messages again");
+    log_about(s->shard->node->options.log, LOG_WRN, hosted_names(s, name),
+              "JetStream consumer '%.*s > %s > %.*s' has %s %s and %s", LOG_SLICE(s->account->name), s->name,
+              LOG_SLICE(name), fault[0] == 'e' ? "an" : "a", fault,
+              has_position ? "falls back to its last good state"
+              : c->logged  ? "takes its state from its Raft log"
+                           : "delivers the stream's messages again");
     return c->logged || consumer_store_has_state(c->state)
                ? STORE_OK
                : consumer_store_reset(c->state, 0, js_shard_wall(s->shard));

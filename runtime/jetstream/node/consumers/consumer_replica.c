@@ -2,6 +2,7 @@
 
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/group_log/consumer_group.h"
+#include "jetstream/node/hosted/hosted_log.h"
 #include "jetstream/stream/consumer_registry.h"
 
 #define TIMEOUT     (5 * NS_PER_SECOND) /* for the first election */
@@ -24,8 +25,9 @@ static void set_state(struct consumer_replica *r, enum consumer_replica_state ne
 
 static void complain(const struct consumer_replica *r, const char *why)
 {
-    log_err(r->member.node->options.log, "JetStream cluster consumer '%.*s > %s > %s': %s",
-            LOG_SLICE(r->member.stream->account->name), r->member.stream->name, r->name, why);
+    log_about(r->member.node->options.log, LOG_ERR, hosted_names(r->member.stream, slice_str(r->name)),
+              "JetStream cluster consumer '%.*s > %s > %s': %s", LOG_SLICE(r->member.stream->account->name),
+              r->member.stream->name, r->name, why);
 }
 
 void consumer_replica_wake(void *ctx)
@@ -63,8 +65,9 @@ static bool begin_to_lead(struct consumer_replica *r, struct consumer_store *sta
         return false;
     }
     r->member.since = js_shard_wall(r->shard);
-    log_inf(r->member.node->options.log, "JetStream cluster new consumer leader for '%.*s > %s > %s'",
-            LOG_SLICE(r->member.stream->account->name), r->member.stream->name, r->name);
+    log_about(r->member.node->options.log, LOG_INF, hosted_names(r->member.stream, slice_str(r->name)),
+              "JetStream cluster new consumer leader for '%.*s > %s > %s'",
+              LOG_SLICE(r->member.stream->account->name), r->member.stream->name, r->name);
     group_advise(&r->member, r->name, GROUP_LEADER_ELECTED);
     if (is_new && r->clients.count > 0)
         consumer_advise_action(c->engine, true, js_shard_now(r->shard));

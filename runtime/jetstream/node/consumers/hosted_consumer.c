@@ -8,6 +8,7 @@
 #include "jetstream/group_log/consumer_group.h"
 #include "jetstream/node/consumers/consumer_replica.h"
 #include "jetstream/node/hosted/hosted.h"
+#include "jetstream/node/hosted/hosted_log.h"
 #include "jetstream/stream/history.h"
 #include "jetstream/stream/policy.h"
 #include "store/format/bytes.h"
@@ -331,7 +332,8 @@ static bool postpone(void *ctx, const struct consumer_request *r)
 
 static void log_line(void *ctx, int level, const char *line)
 {
-    js_shard_log(((struct hosted_consumer *)ctx)->stream->shard, level, line);
+    const struct hosted_consumer *c = ctx;
+    hosted_log_line(c->stream, c->engine != NULL ? consumer_name(c->engine) : c->starting_name, level, line);
 }
 
 static void on_inactive(void *ctx)
@@ -613,7 +615,9 @@ static bool start_engine(struct hosted_consumer *c, slice name, const struct con
         return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     stream_report_removals(s->engine, now);
     bool is_new = consumer_store_state(state)->delivered.consumer == 0;
+    c->starting_name = name;
     c->engine = consumer_new(&o, now);
+    c->starting_name = SLICE_EMPTY;
     if (c->engine == NULL) {
         consumer_config_free(&o.config);
         return rc == STORE_NO_MEMORY

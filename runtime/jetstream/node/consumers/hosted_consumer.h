@@ -106,6 +106,7 @@ struct hosted_consumer {
     struct hosted_stream *stream;
     struct consumer_replica *replica;  /* NULL for an R1 consumer */
     struct consumer *engine;           /* NULL while it is STARTING, RETIRED or CLOSED */
+    slice starting_name;               /* for the log, while the engine is being created */
     struct consumer_instance instance; /* empty if it has a replica */
     struct hosted_group group;
     struct sub *subs[10]; /* indexed by the tag of their messages */

@@ -1,12 +1,14 @@
 #include "base/sync_exemption.h"
 #include "jetstream/group_log/consumer_state_json.h"
 #include "jetstream/node/consumers/hosted_consumer.h"
+#include "jetstream/node/hosted/hosted_log.h"
 
 void hosted_warn_unrecovered(const struct hosted_stream *h, slice consumer, const char *why)
 {
-    log_wrn(h->shard->node->options.log, "JetStream could not recover '%.*s > %s%s%.*s': %s",
-            LOG_SLICE(h->account->name), h->name, consumer.len > 0 ? " > " : "", (int)consumer.len,
-            consumer.len > 0 ? (const char *)consumer.ptr : "", why);
+    log_about(h->shard->node->options.log, LOG_WRN, hosted_names(h, consumer),
+              "JetStream could not recover '%.*s > %s%s%.*s': %s", LOG_SLICE(h->account->name), h->name,
+              consumer.len > 0 ? " > " : "", (int)consumer.len,
+              consumer.len > 0 ? (const char *)consumer.ptr : "", why);
 }
 
 /* The stream has lost its end: what comes now under those numbers is new to the consumer. */

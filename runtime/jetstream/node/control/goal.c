@@ -1,5 +1,6 @@
 #include "jetstream/node/control/goal.h"
 
+#include "base/log_fields.h"
 #include "jetstream/node/consumers/consumer_replica.h"
 #include "jetstream/node/control/control.h"
 #include "jetstream/node/control/removal.h"
@@ -87,9 +88,10 @@ static bool fail_if_stopped(struct js_goal *g)
 
 static void log_regroup(const struct js_goal *g, const char *what, const struct js_failure *why)
 {
-    log_err(g->shard->node->options.log, "JetStream could not %s '%.*s > %.*s%s%.*s': %s", what,
-            LOG_SLICE(g->stream->account->name), LOG_SLICE(g->name), g->consumer.len > 0 ? " > " : "",
-            ROOT_TEXT(g->consumer), why->text);
+    log_about(g->shard->node->options.log, LOG_ERR,
+              log_consumer(g->stream->account->name, g->name, g->consumer),
+              "JetStream could not %s '%.*s > %.*s%s%.*s': %s", what, LOG_SLICE(g->stream->account->name),
+              LOG_SLICE(g->name), g->consumer.len > 0 ? " > " : "", ROOT_TEXT(g->consumer), why->text);
 }
 
 /* ---- removals ---- */

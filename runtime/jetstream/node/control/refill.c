@@ -1,4 +1,5 @@
 #include "jetstream/node/control/control.h"
+#include "jetstream/node/hosted/hosted_log.h"
 #include "store/mem_store.h"
 #include "store/msg_ttl.h"
 
@@ -94,7 +95,7 @@ static void read_more(void *ctx)
 
 static void log_line(void *ctx, int level, const char *line)
 {
-    js_shard_log(((struct hosted_stream *)ctx)->shard, level, line);
+    hosted_log_line(ctx, SLICE_EMPTY, level, line);
 }
 
 static enum store_rc open_source(struct hosted_stream *h, const struct stream_config *c, struct store **out)

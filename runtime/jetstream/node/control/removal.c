@@ -1,5 +1,6 @@
 #include "jetstream/node/control/removal.h"
 
+#include "base/log_fields.h"
 #include "base/sync_exemption.h"
 #include "jetstream/directory/known_streams.h"
 #include "jetstream/directory/reseal.h"
@@ -12,8 +13,8 @@ static void log_set_aside(const struct js_node *n, const struct js_removal *r, c
     const struct asset_name *a = &r->name;
     owner_put_command(&command, &n->root, "restore");
     owner_put_word(&command, slice_str(id));
-    log_wrn(
-        n->options.log,
+    log_about(
+        n->options.log, LOG_WRN, log_consumer(a->account, a->stream, a->consumer),
         "JetStream %s '%.*s > %.*s%s%.*s' is set aside, because %s. To bring it back, stop the server and "
         "run: %.*s",
         a->consumer.len > 0 ? "consumer" : "stream", ROOT_TEXT(a->account), ROOT_TEXT(a->stream),

@@ -1,4 +1,5 @@
 #include "jetstream/node/control/control.h"
+#include "jetstream/node/hosted/hosted_log.h"
 
 #include <errno.h>
 
@@ -18,6 +19,12 @@ struct js_store_opening {
     void (*fn)(void *ctx);
     void *ctx;
 };
+
+static void log_line(void *ctx, int level, const char *line)
+{
+    const struct js_store_opening *f = ctx;
+    js_log_line(f->shard, level, log_stream(f->options.keys.info, f->options.name), line);
+}
 
 static void let_go(struct js_store_opening *f)
 {
@@ -88,7 +95,7 @@ static struct js_store_opening *prepare(struct hosted_stream *h, const struct st
     }
     slice names = slice_from(codec_out_slice(&f->names), dir);
     f->options.host = &f->host;
-    f->options.hooks = (struct store_hooks){.ctx = s, .log = js_shard_log};
+    f->options.hooks = (struct store_hooks){.ctx = f, .log = log_line};
     f->options.dir = (const char *)f->names.ptr;
     f->options.name = slice_make(names.ptr, strlen(h->name));
     f->options.keys.info = slice_from(names, strlen(h->name));

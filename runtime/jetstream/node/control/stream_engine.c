@@ -3,6 +3,7 @@
 #include "delivery/mqtt_warnings.h"
 #include "jetstream/node/control/control.h"
 #include "jetstream/node/hosted/hosted.h"
+#include "jetstream/node/hosted/hosted_log.h"
 #include "jetstream/node/replica/replica.h"
 
 #define FULL_PAUSE_NS (1 * NS_PER_MS)
@@ -41,7 +42,7 @@ static void on_upkeep(void *ctx)
 
 static void log_line(void *ctx, int level, const char *line)
 {
-    js_shard_log(((struct hosted_stream *)ctx)->shard, level, line);
+    hosted_log_line(ctx, SLICE_EMPTY, level, line);
 }
 
 static void queue_turn(void *ctx)

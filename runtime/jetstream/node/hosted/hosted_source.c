@@ -1,4 +1,5 @@
 #include "jetstream/node/hosted/hosted.h"
+#include "jetstream/node/hosted/hosted_log.h"
 #include "jetstream/source/source.h"
 #include "jetstream/stream/history.h"
 
@@ -105,7 +106,7 @@ static void random_bytes(void *ctx, void *buf, size_t len)
 
 static void log_line(void *ctx, int level, const char *line)
 {
-    js_shard_log(((struct hosted_source *)ctx)->stream->shard, level, line);
+    hosted_log_line(((struct hosted_source *)ctx)->stream, SLICE_EMPTY, level, line);
 }
 
 /* ---- incoming messages ---- */

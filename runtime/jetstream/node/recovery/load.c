@@ -1,4 +1,5 @@
 #include "base/sync_exemption.h"
+#include "base/log_fields.h"
 #include "jetstream/catalog/restored_consumer.h"
 #include "jetstream/node/consumers/hosted_consumer.h"
 #include "jetstream/node/control/control.h"
@@ -121,13 +122,14 @@ static void log_restored(const struct recovery *t)
     slice account = t->account->account->name;
     const struct store_state st = hosted_store_state(t->start.goal.stream);
     codec_duration_text((js_shard_now(t->start.goal.shard) - t->begun) / 1000 * 1000, span);
-    log_inf(log, "  Restored %s messages for stream '%.*s > %s' in %s", with_commas(st.msgs, number),
-            LOG_SLICE(account), t->name, span);
+    log_about(log, LOG_INF, log_stream(account, slice_str(t->name)),
+              "  Restored %s messages for stream '%.*s > %s' in %s", with_commas(st.msgs, number),
+              LOG_SLICE(account), t->name, span);
     for (const struct found_consumer *c = t->start.goal.consumers; c != NULL; c = c->next)
         count++;
     if (count > 0)
-        log_inf(log, "  Recovering %zu consumers for stream - '%.*s > %s'", count, LOG_SLICE(account),
-                t->name);
+        log_about(log, LOG_INF, log_stream(account, slice_str(t->name)),
+                  "  Recovering %zu consumers for stream - '%.*s > %s'", count, LOG_SLICE(account), t->name);
 }
 
 /* [API loop] */
@@ -172,8 +174,8 @@ static void run_open(struct net_task *task, struct net_loop *l)
     const struct js_shard *shard = t->start.goal.shard;
     (void)l;
     t->begun = js_shard_now(shard);
-    log_inf(t->node->options.log, "  Starting restore for stream '%.*s > %s'",
-            LOG_SLICE(t->account->account->name), t->name);
+    log_about(t->node->options.log, LOG_INF, log_stream(t->account->account->name, slice_str(t->name)),
+              "  Starting restore for stream '%.*s > %s'", LOG_SLICE(t->account->account->name), t->name);
     if (!stream_goal_reach(&t->start.goal) && !shard->stopped)
         hosted_stream_resume(h);
 }

@@ -1,5 +1,6 @@
 #include "jetstream/node/replica/replica.h"
 
+#include "jetstream/node/hosted/hosted_log.h"
 #include "jetstream/node/replica/replica_private.h"
 #include "jetstream/stream/epoch_facts.h"
 #include "jetstream/stream/holder.h"
@@ -98,8 +99,8 @@ static void on_trouble(void *ctx, enum stream_group_trouble trouble, const char 
 {
     struct replica *r = ctx;
     struct hosted_stream *h = r->member.stream;
-    log_err(r->member.node->options.log, "JetStream cluster stream '%.*s > %s': %s",
-            LOG_SLICE(h->account->name), h->name, why);
+    log_about(r->member.node->options.log, LOG_ERR, hosted_names(h, SLICE_EMPTY),
+              "JetStream cluster stream '%.*s > %s': %s", LOG_SLICE(h->account->name), h->name, why);
     if (trouble == STREAM_GROUP_RESET) {
         js_replicas_reset(h);
         return;

@@ -1,4 +1,5 @@
 #include "jetstream/node/hosted/hosted.h"
+#include "jetstream/node/hosted/hosted_log.h"
 #include "jetstream/node/replica/replica.h"
 #include "jetstream/node/replica/replica_private.h"
 #include "jetstream/stream/holder.h"
@@ -124,14 +125,16 @@ void replica_on_note(void *ctx, const struct raft_effect *note)
         if (raft_node_error(raft_group_node(r->member.group)) ==
             -ECANCELED) /* by replica_check_copied_snapshot */
             return;
-        log_err(log, "JetStream cluster stream '%.*s > %s': its log could not be written: %s",
-                LOG_SLICE(h->account->name), h->name,
-                strerror(-raft_node_error(raft_group_node(r->member.group))));
+        log_about(log, LOG_ERR, hosted_names(h, SLICE_EMPTY),
+                  "JetStream cluster stream '%.*s > %s': its log could not be written: %s",
+                  LOG_SLICE(h->account->name), h->name,
+                  strerror(-raft_node_error(raft_group_node(r->member.group))));
         group_advise_full(h);
         return;
     case RAFT_NOTE_REOPENED:
-        log_inf(log, "JetStream cluster stream '%.*s > %s': its log is open again",
-                LOG_SLICE(h->account->name), h->name);
+        log_about(log, LOG_INF, hosted_names(h, SLICE_EMPTY),
+                  "JetStream cluster stream '%.*s > %s': its log is open again", LOG_SLICE(h->account->name),
+                  h->name);
         return;
     default:
         return;
@@ -156,8 +159,8 @@ static void start_serving(struct replica *r, int64_t now)
     reads_lead(&r->reads, true);
     hosted_stream_resubscribe(h);
     r->member.since = stream_wall(r->member.stream->engine, now);
-    log_inf(r->member.node->options.log, "JetStream cluster new stream leader for '%.*s > %s'",
-            LOG_SLICE(h->account->name), h->name);
+    log_about(r->member.node->options.log, LOG_INF, hosted_names(h, SLICE_EMPTY),
+              "JetStream cluster new stream leader for '%.*s > %s'", LOG_SLICE(h->account->name), h->name);
     group_advise(&r->member, NULL, GROUP_LEADER_ELECTED);
     leader_wait_serve(&r->member.unled);
 }

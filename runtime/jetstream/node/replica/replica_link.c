@@ -1,4 +1,5 @@
 #include "jetstream/node/replica/replica_private.h"
+#include "jetstream/node/hosted/hosted_log.h"
 
 void replica_link_subscribe(void *ctx, slice subject, bool on)
 {
@@ -46,7 +47,7 @@ static void link_random(void *ctx, void *buf, size_t len)
 
 static void link_log(void *ctx, int level, const char *line)
 {
-    js_shard_log(((struct group_member *)ctx)->stream->shard, level, line);
+    hosted_log_line(((struct group_member *)ctx)->stream, SLICE_EMPTY, level, line);
 }
 
 struct catchup_link replica_link(struct replica *r)

@@ -1,4 +1,5 @@
 #include "jetstream/node/replica/replica_private.h"
+#include "jetstream/node/hosted/hosted_log.h"
 #include "jetstream/stream/loss.h"
 #include "jetstream/stream/restored.h"
 #include "store/repair.h"
@@ -37,7 +38,7 @@ static void on_log(void *ctx, int level, const char *line)
     char text[1024];
     snprintf(text, sizeof text, "JetStream cluster stream '%.*s > %s' %s", LOG_SLICE(h->account->name),
              h->name, line);
-    js_shard_log(h->shard, level, text);
+    hosted_log_line(h, SLICE_EMPTY, level, text);
 }
 
 static void on_subscribe(void *ctx, slice subject, bool on)
