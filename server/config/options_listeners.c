@@ -76,9 +76,12 @@ const char *opt_open_listeners(const struct options *o, enum opt_urgency urgency
     if (first_guarded > NATS || (remote | local) == 0)
         return NULL;
     /* The ports between servers are usually on a private network, unless this is a broker with a password for
-     * its devices. A proxy or any page in a local browser can reach a WebSocket port on loopback. */
+     * its devices. A proxy or any page in a local browser can reach a WebSocket port on loopback. Other ports
+     * there matter only if the credentials are meant for local programs. */
     unsigned inner = first_guarded == MQTT && !all[NATS].guarded ? 0 : 1u << ROUTE | 1u << GATEWAY;
-    bool warns = (remote & ~inner) != 0 || ((local >> WEBSOCKET & 1u) != 0 && !o->websocket.by_flag);
+    unsigned reachable =
+        remote | (opt_is_loopback(all[first_guarded].host) ? local : local & 1u << WEBSOCKET);
+    bool warns = (reachable & ~inner & ~(o->websocket.by_flag ? 1u << WEBSOCKET : 0)) != 0;
     if (warns != (urgency == OPT_WARNING))
         return NULL;
     slice remote_ports = ports_text(o, all, remote), local_ports = ports_text(o, all, local);
