@@ -387,10 +387,11 @@ bool log_report_repeats(struct log *l, bool all)
         if (!due)
             return pending;
         const struct log_names names = repeat_names(&r);
+        int64_t seconds = r.last > r.since ? (r.last - r.since + NS_PER_S - 1) / NS_PER_S : 1;
         memcpy(text, r.text, r.len);
-        int n = snprintf(text + r.len, sizeof text - r.len, " (%llu more %s in %lld s)",
-                         (unsigned long long)r.counted, r.counted == 1 ? "time" : "times",
-                         (long long)((r.last - r.since + NS_PER_S - 1) / NS_PER_S + (r.last == r.since)));
+        int n =
+            snprintf(text + r.len, sizeof text - r.len, " (%llu more %s in %lld s)",
+                     (unsigned long long)r.counted, r.counted == 1 ? "time" : "times", (long long)seconds);
         write_escaped(l, r.level, &names, slice_make(text, r.len + (size_t)n));
     }
 }

@@ -1,6 +1,6 @@
 #include "base/log_repeats_private.h"
 
-#define FORGET_NS      INT64_C(10000000000)
+#define FORGET_NS      INT64_C(15000000000) /* Many probes come every 10 seconds. */
 #define FIRST_COUNT_NS INT64_C(10000000000)
 #define LATER_COUNT_NS INT64_C(60000000000)
 

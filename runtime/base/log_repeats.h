@@ -1,7 +1,7 @@
 /* log_repeats.h: counts equal log lines, so that a mistake that is repeated does not fill the log.
  *
  * The first LOG_REPEATS_FREE equal lines are written. Further ones are counted, and one line gives the count
- * after 10 seconds and then once a minute. A line that has not come for 10 seconds is forgotten. The log
+ * after 10 seconds and then once a minute. A line that has not come for 15 seconds is forgotten. The log
  * follows LOG_REPEATS_ROWS different lines at once, and writes others as usual.
  *
  * Any thread may call these functions. They do not allocate and cannot fail. The log has no timer: it writes

@@ -529,8 +529,11 @@ static void refused(struct upstream *in, const struct answer *a, int64_t now)
     } else {
         js_fail_text(&in->error, setup_error(in), "%s", "invalid consumer create response");
     }
-    /* An election causes that error for a moment. The table of problems reports a copy that stays stopped. */
-    int level = in->error.error == before ? 0 : in->error.error == JS_ERR_CLUSTER_NOT_AVAIL ? 1 : 2;
+    /* An election, or the deletion of the previous consumer, causes these errors for a moment. The table of
+     * problems reports a copy that stays stopped. */
+    bool passes =
+        in->error.error == JS_ERR_CLUSTER_NOT_AVAIL || in->error.error == JS_ERR_CONSUMER_NAME_EXIST;
+    int level = in->error.error == before ? 0 : passes ? 1 : 2;
     slice api = in->config->has_external ? in->config->external.api : SLICE_EMPTY;
     source_log(s, level,
                "JetStream stream '%.*s > %.*s' cannot create a consumer for its %s '%.*s'%s%.*s: %s",

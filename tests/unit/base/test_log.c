@@ -441,7 +441,7 @@ static void test_equal_lines_are_counted(void)
     CU_ASSERT_STRING_EQUAL(k.text, "wrong (600 more times in 60 s)");
     CU_ASSERT_FALSE(log_count_repeat(l, LOG_ERR, SLICE_LIT("another")));
     CU_ASSERT_TRUE(log_report_repeats(l, false));
-    w.mono += 10 * SECOND;
+    w.mono += 15 * SECOND;
     CU_ASSERT_FALSE(log_report_repeats(l, false));
     CU_ASSERT_STRING_EQUAL(k.text, "wrong (45 more times in 5 s)");
     for (int i = 0; i <= LOG_REPEATS_FREE; i++)

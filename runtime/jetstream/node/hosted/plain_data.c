@@ -1,5 +1,6 @@
 #include "jetstream/node/hosted/plain_data.h"
 
+#include "jetstream/node/hosted/hosted_log.h"
 #include "jetstream/node/hosted/hosted_stream.h"
 #include "jetstream/stream/tiering.h"
 
@@ -11,8 +12,9 @@ static void warn_once(const struct hosted_stream *h, enum warning kind, const ch
     struct js_node *n = h->shard->node;
     if (stream_config(h->engine)->storage == STORE_FILE &&
         (atomic_fetch_or(&n->plain_warnings, kind) & kind) == 0)
-        log_wrn(n->options.log, "JetStream stream '%.*s > %s' %s. This is not logged again for any stream",
-                LOG_SLICE(h->account->name), h->name, text);
+        log_about(n->options.log, LOG_WRN, hosted_names(h, SLICE_EMPTY),
+                  "JetStream stream '%.*s > %s' %s. This is not logged again for any stream",
+                  LOG_SLICE(h->account->name), h->name, text);
 }
 
 static bool has_key(const struct hosted_stream *h)
