@@ -32,6 +32,8 @@ Without apt-get or root, it names what is missing, and goes on if that is option
                           the first argument measures an earlier build, too
   bench speed [NAME...]   measure the headline loads and latencies beside the Go server, Redis and the machine's limit
   bench service [NAME...] compare completed work, errors and pauses with the Go server, on bad links and in outages
+  bench instructions [NAME...]
+                          count the instructions for a message in ten loads, and compare them with a --baseline
   bench page              measure the servers for docs/performance.md in one run
   bench chart             redraw docs/performance.svg
   fuzz [NAME] [SECONDS]   run one fuzzer, or each in turn; fuzz keep [NAME] adds what they found to the seeds

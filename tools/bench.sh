@@ -11,6 +11,7 @@
 # `bench.sh speed` runs bench_speed.py instead: the headline loads, with Redis and the limit of the machine beside them.
 # `bench.sh slow-disk` runs tests/bench/slow_disk.py: four loads with an fsync of 4 ms.
 # `bench.sh service` runs tests/bench/service.py: the same jobs on both servers, on bad links and through outages.
+# `bench.sh instructions` runs tests/bench/instructions.py, which counts instructions with valgrind.
 # `bench.sh page` runs `speed` and `slow-disk`, and the loads of a fleet, of ordering by key and of the tier. These three measure an optimized build.
 # `bench.sh chart` measures nothing: it redraws docs/performance.svg from the table in docs/performance.md.
 set -euo pipefail
@@ -38,6 +39,11 @@ if [ "${1:-}" = service ]; then
     [ -x "$go" ] || tests/prepare.sh
     tests/certs.sh build/certs
     exec tests/bench/service.py --midge "$midge" --go "$go" "${@:2}"
+fi
+if [ "${1:-}" = instructions ]; then
+    [ -n "${MIDGE:-}" ] || ./build.sh build release programs
+    tools/deps.sh bench
+    exec tests/bench/instructions.py --midge "$midge" --baseline "$baseline" "${@:2}"
 fi
 if [[ ${1:-} =~ ^(page|speed|slow-disk)$ ]]; then
     [ -n "${MIDGE:-}" ] || { ./build.sh build optimized programs tier-libnats && midge=$PWD/build/optimized/midge; }

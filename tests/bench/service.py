@@ -6,7 +6,7 @@
 The servers have default settings. A trouble that comes and goes takes the middle third of a run. Each row has the work
 that was completed, the errors, and the longest time without completed work. The aim is 90 % of the Go server's work,
 with no more errors and no much longer pause. The last column says where midge misses it. The clients are Python, so on
-a healthy system they can be the limit. Linux only.
+a healthy system they can be the limit. Linux only; a full disk needs root, to mount a tmpfs.
 """
 import argparse
 import asyncio
@@ -232,8 +232,10 @@ JOBS = {"requests": requests, "queue": queue, "bucket": bucket, "object": large_
 def open_world(w: World, condition: str) -> None:
     if condition == "gomemlimit":  # The Helm chart advises 80 % of the container's limit, here of 256 MiB.
         w.env = {"GOMEMLIMIT": "204MiB"}
-    if condition in ("healthy", "suspended", "gomemlimit", "slow-disk", "hung-disk"):
-        w.open_cluster({"slow-disk": 20, "hung-disk": 0.001}.get(condition))
+    if condition in ("healthy", "suspended", "gomemlimit", "slow-disk", "hung-disk", "full-disk"):
+        w.open_cluster({"slow-disk": 20, "hung-disk": 0.001}.get(condition), small_disk=condition == "full-disk")
+    elif condition == "lost-region":
+        w.open_regions()
     elif condition == "shared-link":
         w.open_site(CERTS, 0.06, 250e3)
     else:
@@ -258,6 +260,11 @@ async def disturb(w: World, condition: str, third: float) -> None:
         w.far.process.send_signal(signal.SIGSTOP)
     elif condition == "lost-hub":
         w.far.kill()
+    elif condition == "full-disk":
+        await asyncio.to_thread(w.far.fill_disk)
+    elif condition == "lost-region":
+        for server in w.remote:
+            server.kill()
     elif condition == "dead-link":
         w.line.die_silently()
     await asyncio.sleep(third)
@@ -265,6 +272,11 @@ async def disturb(w: World, condition: str, third: float) -> None:
         w.far.process.send_signal(signal.SIGCONT)
     elif condition == "lost-hub":
         w.far.start()
+    elif condition == "full-disk":
+        w.far.filler.unlink()
+    elif condition == "lost-region":
+        for server in w.remote:
+            server.start()
     await asyncio.sleep(third)
 
 
@@ -273,6 +285,8 @@ PAIRS = {"healthy": "requests queue bucket object import devices",
          "suspended": "requests queue bucket import devices",
          "slow-disk": "queue bucket object devices",
          "hung-disk": "queue bucket import",
+         "full-disk": "queue bucket",
+         "lost-region": "queue bucket",
          "rtt-80": "requests queue object mirror",
          "rtt-600": "requests bucket import source",
          "rtt-1400": "queue mirror",
@@ -323,6 +337,9 @@ def main() -> None:
     print("| Job | Condition | Work: midge | Go | Errors: midge | Go | Pause, s: midge | Go | Below the aim |")
     print("| --- | --- | ---: | ---: | ---: | ---: | ---: | ---: | --- |")
     for job, condition in pairs:
+        if condition == "full-disk" and os.geteuid() != 0:
+            print(f"| {job} | {condition} | skipped: it needs root | | | | | | |")
+            continue
         midge, go = (asyncio.run(measure(p, job, condition, options.seconds)) for p in (options.midge, options.go))
         print(f"| {job} | {condition} | {midge.work:,} | {go.work:,} | {midge.errors:,} | {go.errors:,} | "
               f"{midge.pause:.1f} | {go.pause:.1f} | {shortfalls(midge, go)} |", flush=True)

@@ -1,4 +1,4 @@
-"""The servers, the link and the NATS client of service.py. Everything runs on loopback, in one event loop."""
+"""The servers, the link and the NATS client of service.py and instructions.py, on loopback and in one event loop."""
 import asyncio
 import contextlib
 import itertools
@@ -91,13 +91,18 @@ def is_error(m: Message) -> bool:
 
 
 class Server:
-    def __init__(self, world: "World", name: str, config: str, sync_ms: float | None = None) -> None:
+    def __init__(self, world: "World", name: str, config: str, sync_ms: float | None = None,
+                 small_disk: bool = False) -> None:
         self.port, self.mqtt_port, self.directory = world.port(), world.port(), world.directory / name
-        self.directory.mkdir()
+        self.filler = self.directory / "js" / "filler"
+        self.filler.parent.mkdir(parents=True)
+        if small_disk:
+            subprocess.run(["mount", "-t", "tmpfs", "-o", "size=512m", "tmpfs", self.filler.parent], check=True)
+            world.exits.callback(subprocess.run, ["umount", "--lazy", self.filler.parent], check=True)
         (self.directory / "conf").write_text(
             f'server_name: {name}\nlisten: "{HOST}:{self.port}"\n{config}\n'
             f'mqtt {{ listen: "{HOST}:{self.mqtt_port}" }}')
-        self.command = [world.program, "-c", "conf", "-l", "log"]
+        self.command = [*world.launcher, world.program, "-c", "conf", "-l", "log"]
         if sync_ms is not None:
             self.command = [DELAY_SYNCS, str(sync_ms), "syncs", *self.command]
         self.env = {**os.environ, **world.env}
@@ -105,6 +110,11 @@ class Server:
 
     def start(self) -> None:
         self.process = subprocess.Popen(self.command, cwd=self.directory, env=self.env, start_new_session=True)
+
+    def fill_disk(self) -> None:
+        with contextlib.suppress(OSError), open(self.filler, "wb", buffering=0) as file:
+            while True:
+                file.write(bytes(1 << 20))
 
     def kill(self) -> None:
         if self.process.returncode is None:
@@ -171,7 +181,9 @@ class World:
     def __init__(self, program: str, directory: Path) -> None:
         self.program, self.directory, self.replicas, self.api = program, directory, 1, "$JS.API"
         self.env: dict[str, str] = {}
+        self.launcher: list[str] = []  # a command that runs each server
         self.servers: list[Server] = []
+        self.remote: list[Server] = []  # the servers of another region
         self.tasks: list[asyncio.Task[Any]] = []
         self.exits = contextlib.ExitStack()
 
@@ -185,14 +197,35 @@ class World:
     def spawn(self, work: Work) -> None:
         self.tasks.append(asyncio.create_task(work))
 
-    def open_cluster(self, sync_ms: float | None = None) -> None:
+    def open_cluster(self, sync_ms: float | None = None, small_disk: bool = False,
+                     more: Callable[[int], str] = lambda i: "") -> None:
         ports = [self.port() for _ in range(3)]
         routes = ", ".join(f'"nats://{HOST}:{port}"' for port in ports)
         for i, port in enumerate(ports):
             config = ('jetstream { store_dir: js }\n'
-                      f'cluster {{ name: c, listen: "{HOST}:{port}", routes: [{routes}] }}')
-            self.servers.append(Server(self, f"s{i}", config, sync_ms if i == 2 else None))
+                      f'cluster {{ name: c, listen: "{HOST}:{port}", routes: [{routes}] }}\n{more(i)}')
+            self.servers.append(Server(self, f"s{i}", config, sync_ms if i == 2 else None, small_disk and i == 2))
         self.near, self.far, self.replicas = self.servers[0], self.servers[2], 3
+
+    def open_regions(self) -> None:
+        """A cluster of three with the applications and their streams, and a gateway to one of two servers."""
+        gateways, routes = [self.port() for _ in range(5)], [self.port() for _ in range(2)]
+
+        def urls(ports: list[int]) -> str:
+            return ", ".join(f'"nats://{HOST}:{port}"' for port in ports)
+
+        def gateway(i: int) -> str:
+            return (f'gateway {{ name: {"c" if i < 3 else "d"}, listen: "{HOST}:{gateways[i]}", gateways: ['
+                    f'{{ name: c, urls: [{urls(gateways[:3])}] }}, {{ name: d, urls: [{urls(gateways[3:])}] }}] }}\n'
+                    'accounts { APP { jetstream: true, users: [{ user: app }] }, SYS {} }\n'
+                    'system_account: SYS\nno_auth_user: app')
+
+        self.open_cluster(more=gateway)
+        for i, port in enumerate(routes):
+            self.remote.append(Server(self, f"r{i}", 'jetstream { store_dir: js }\n'
+                                      f'cluster {{ name: d, listen: "{HOST}:{port}", routes: [{urls(routes)}] }}\n'
+                                      + gateway(3 + i)))
+        self.servers += self.remote
 
     def open_site(self, certs: Path, rtt: float, rate: float = 12.5e6) -> None:
         """The timeouts of the handshake are raised where the Go server would not connect with its defaults."""

@@ -1,0 +1,209 @@
+#!/usr/bin/env python3
+"""`./build.sh bench instructions`: the instructions that the server needs for a message, in the main loads.
+
+    instructions.py [--midge PROGRAM] [--baseline PROGRAM] [--profiles DIRECTORY] [LOAD]...
+
+callgrind counts all threads of all servers, without the kernel, the start and the set-up. The client sends a fixed
+window of messages and waits for all results, so the counts depend little on the machine's load. With a baseline, the
+exit code is 1 if a load takes over 3 % more. --profiles keeps the files for callgrind_annotate. Linux only.
+"""
+import argparse
+import asyncio
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections.abc import Awaitable, Callable
+from pathlib import Path
+
+from service_world import HOST, Client, Message, Server, World
+
+SMALL, KIB = b"x" * 128, bytes(range(256)) * 4
+PATIENCE, TOLERANCE, STORED = 120, 1.03, 10_000
+CALLGRIND = ["valgrind", "--quiet", "--tool=callgrind", "--instr-atstart=no", "--callgrind-out-file=counts"]
+
+Round = Callable[[], Awaitable[int]]  # Plays one window, and returns the number of its messages.
+
+
+class Inbox:
+    """A subscription that collects the reply subjects of its messages."""
+
+    def __init__(self, client: Client, subject: bytes) -> None:
+        self.queue: asyncio.Queue[Message] = asyncio.Queue()
+        client.subscribe(subject, self.queue.put_nowait)
+
+    async def take(self, count: int) -> list[Message]:
+        async def collect() -> list[Message]:
+            return [await self.queue.get() for _ in range(count)]
+
+        messages = await asyncio.wait_for(collect(), PATIENCE)
+        if any(m.has_status or b'"error":{' in m.data[:120] for m in messages):
+            raise RuntimeError(f"the server refused a message: {messages}"[:500])
+        return messages
+
+
+def send(client: Client, messages: list[tuple[bytes, bytes, bytes]]) -> None:
+    client.writer.write(b"".join(b"PUB %s %s %d\r\n%s\r\n" % (to, reply, len(data), data)
+                                 for to, reply, data in messages))
+
+
+def exchange(client: Client, subject: Callable[[int], bytes], data: bytes, window: int) -> Round:
+    """Sends requests. `subject` gets a running number."""
+    replies, sent = Inbox(client, b"replies"), 0
+
+    async def play() -> int:
+        nonlocal sent
+        send(client, [(subject(sent + i), b"replies", data) for i in range(window)])
+        sent += window
+        return len(await replies.take(window))
+    return play
+
+
+async def core(w: World) -> Round:
+    publisher, subscriber = await w.connect(w.near), await w.connect(w.near)
+    inbox = Inbox(subscriber, b"s.*")
+    await subscriber.insist("INFO")
+
+    async def play() -> int:
+        send(publisher, [(b"s.%d" % (i % 10), b"", SMALL) for i in range(250)])
+        return len(await inbox.take(250))
+    return play
+
+
+async def request(w: World) -> Round:
+    service = await w.connect(w.near)
+    service.subscribe(b"ask", lambda m: service.publish(m.reply, m.data))
+    await service.insist("INFO")
+    return exchange(await w.connect(w.near), lambda n: b"ask", SMALL, 1)
+
+
+def publish(window: int, **config: object) -> Callable[[World], Awaitable[Round]]:
+    async def set_up(w: World) -> Round:
+        client = await w.connect(w.near)
+        await w.create(client, subjects=["s.*"], **config)
+        return exchange(client, lambda n: b"s.%d" % (n % 1000), KIB, window)
+    return set_up
+
+
+async def filled_stream(w: World) -> Client:
+    client = await w.connect(w.near)
+    await w.create(client, subjects=["s.*"], allow_direct=True)
+    await exchange(await w.connect(w.near), lambda n: b"s.%d" % n, SMALL, STORED)()
+    return client
+
+
+async def pull(w: World) -> Round:
+    client = await filled_stream(w)
+    await client.insist("CONSUMER.CREATE.S.C", stream_name="S", config={"durable_name": "C", "ack_policy": "explicit"})
+    jobs = Inbox(client, b"jobs")
+
+    async def play() -> int:
+        client.publish(b"$JS.API.CONSUMER.MSG.NEXT.S.C", b'{"batch":100,"expires":%d}' % (PATIENCE * 10**9), b"jobs")
+        send(client, [(m.reply, b"", b"+ACK") for m in await jobs.take(100)])
+        return 100
+    return play
+
+
+async def push(w: World) -> Round:
+    client = await filled_stream(w)
+    await client.insist("CONSUMER.CREATE.S.C", stream_name="S",
+                        config={"durable_name": "C", "ack_policy": "none", "deliver_subject": "out"})
+
+    async def play() -> int:
+        return len(await Inbox(client, b"out").take(STORED))
+    return play
+
+
+async def direct_get(w: World) -> Round:
+    return exchange(await filled_stream(w), lambda n: b"$JS.API.DIRECT.GET.S.s.%d" % (n * 7919 % STORED), b"", 100)
+
+
+async def mqtt(w: World) -> Round:
+    await (await w.connect(w.near)).insist("INFO")
+    reader, writer = await asyncio.open_connection(HOST, w.near.mqtt_port)
+    w.exits.callback(writer.transport.abort)
+    writer.write(b"\x10\x0d\0\4MQTT\4\2\0\0\0\1d")
+    if await asyncio.wait_for(reader.readexactly(4), PATIENCE) != b"\x20\2\0\0":
+        raise RuntimeError("the server refused the device")
+
+    async def play() -> int:
+        writer.write(b"".join(b"\x32\x45\0\1t\0%c%s" % (i + 1, SMALL[:64]) for i in range(20)))
+        await asyncio.wait_for(reader.readexactly(20 * 4), PATIENCE)
+        return 20
+    return play
+
+
+# name: (set-up, servers, messages that count)
+LOADS: dict[str, tuple[Callable[[World], Awaitable[Round]], int, int]] = {
+    "core": (core, 1, 20_000),
+    "request": (request, 1, 1000),
+    "publish-1": (publish(1), 1, 1000),
+    "publish-64": (publish(64), 1, 6400),
+    "bucket-64": (publish(64, max_msgs_per_subject=1), 1, 6400),
+    "replicated-64": (publish(64), 3, 6400),
+    "pull": (pull, 1, STORED),
+    "push": (push, 1, STORED),
+    "direct-get": (direct_get, 1, STORED),
+    "mqtt-qos1": (mqtt, 1, 2000),
+}
+
+
+async def control(w: World, command: list[str]) -> None:
+    for server in w.servers:
+        await asyncio.to_thread(subprocess.run, ["vgdb", f"--pid={server.process.pid}", *command], check=True,
+                                capture_output=True, timeout=PATIENCE)
+
+
+async def count(program: str, load: str, profiles: Path | None) -> float:
+    set_up, servers, wanted = LOADS[load]
+    with tempfile.TemporaryDirectory(prefix="midge-instructions-") as directory:
+        w = World(os.path.abspath(program), Path(directory))
+        w.launcher, w.env = CALLGRIND, {"MIDGE_LOOPS": "1"}
+        try:
+            if servers == 3:
+                w.open_cluster()
+            else:
+                w.near = Server(w, "s0", "jetstream { store_dir: js }")
+                w.servers.append(w.near)
+            play, messages = await set_up(w), 0
+            await control(w, ["instrumentation", "on"])
+            while messages < wanted:
+                messages += await play()
+            await control(w, ["dump"])
+            files = [server.directory / "counts.1" for server in w.servers]
+            for file in files if profiles is not None else []:
+                shutil.copy(file, f"{profiles}/{load}.{file.parent.name}")
+            return sum(int(re.findall(r"^totals: (\d+)", f.read_text(), re.MULTILINE)[0]) for f in files) / messages
+        finally:
+            await w.close()
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--midge", default="build/release/midge")
+    parser.add_argument("--baseline", default="")
+    parser.add_argument("--profiles", type=Path)
+    parser.add_argument("loads", nargs="*", metavar="LOAD", help=", ".join(LOADS))
+    options = parser.parse_args()
+    if unknown := set(options.loads) - set(LOADS):
+        parser.error(f"unknown load: {', '.join(sorted(unknown))}")
+    if options.profiles is not None:
+        options.profiles.mkdir(parents=True, exist_ok=True)
+    print("| Load | Instructions for a message |" + " Baseline | Change |" * bool(options.baseline))
+    print("| --- | ---: |" + " ---: | ---: |" * bool(options.baseline))
+    worse = False
+    for load in options.loads or LOADS:
+        now = asyncio.run(count(options.midge, load, options.profiles))
+        row = f"| {load} | {now:,.0f} |"
+        if options.baseline:
+            before = asyncio.run(count(options.baseline, load, None))
+            row += f" {before:,.0f} | {now / before - 1:+.1%} |"
+            worse |= now > TOLERANCE * before
+        print(row, flush=True)
+    return int(worse)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
