@@ -53,7 +53,8 @@ struct request {
     int64_t expires;    /* a time; 0: never */
     int64_t heartbeat;
     int64_t heartbeat_at;
-    int64_t acks_until; /* with no_wait, the end of its wait at max_ack_pending; or 0 */
+    int64_t acks_until;   /* with no_wait, the end of its wait at max_ack_pending; or 0 */
+    int64_t absent_since; /* when its reply subject lost its subscriber, while it is set aside */
     int64_t min_pending;
     int64_t min_ack_pending;
     uint8_t priority; /* PRIORITY_LAST if the request is not JSON */
@@ -72,8 +73,10 @@ struct request {
 struct waiting {
     struct request *first, *last;
     int64_t count;
-    int64_t no_wait; /* how many of the requests have no_wait */
-    int64_t swept;   /* when a full queue was last checked for dead requests */
+    int64_t no_wait;        /* how many of the requests have no_wait */
+    struct request *absent; /* those that are set aside, the newest first; the counts leave them out */
+    int64_t absent_count;
+    int64_t swept; /* when a full queue was last checked for dead requests */
 };
 
 /* The last message of each subject up to consumer_state.lasts_through, by rising sequence. The list exists
@@ -98,14 +101,15 @@ struct flow_probe {
 };
 
 struct flow {
-    int64_t bytes;    /* delivered and not yet confirmed */
-    int64_t asked;    /* the part of `bytes` that the outstanding request covers */
-    int64_t window;   /* 0: no flow control */
-    int64_t asked_at; /* when the last request was sent, or `bytes` has risen from 0 since */
-    int64_t fastest;  /* the shortest time in which a request was answered; 0: none was */
-    uint8_t id[4];    /* end of the outstanding request's subject */
-    bool open;        /* a request is outstanding */
-    bool queued;      /* the last reply has waited in a queue, so probes decide about the window */
+    int64_t bytes;     /* delivered and not yet confirmed */
+    int64_t asked;     /* the part of `bytes` that the outstanding request covers */
+    int64_t window;    /* 0: no flow control */
+    int64_t asked_at;  /* when the last request was sent, or `bytes` has risen from 0 since */
+    int64_t fastest;   /* the shortest time in which a request was answered; 0: none was */
+    uint8_t id[4];     /* end of the outstanding request's subject */
+    bool open;         /* a request is outstanding */
+    bool queued;       /* the last reply has waited in a queue, so probes decide about the window */
+    int64_t byte_cost; /* ns that a byte took in the latest probe; 0: unknown */
     struct flow_probe probe;
 };
 
@@ -496,6 +500,11 @@ void pull(struct consumer *, const struct consumer_request *, int64_t now);
 bool waiting_add(struct consumer *, struct request *);
 /* Removes the request from the queue and frees it. */
 void waiting_end(struct consumer *, struct request *);
+/* Removes a request whose reply subject has no subscriber. Its client may be reconnecting, so the request is
+ * set aside for up to 30 seconds, and returns to the queue if the subscription does. */
+void waiting_set_aside(struct consumer *, struct request *, int64_t now);
+/* Returns all requests that are set aside to the queue, as far as it has room. */
+void waiting_recall(struct consumer *);
 /* Sends the status with the request's remaining messages and bytes, then ends the request. */
 void waiting_refuse(struct consumer *, struct request *, const char *status);
 /* Moves the request to the end of the queue, or of its priority. */

@@ -144,6 +144,12 @@ static void end_probe(struct consumer *c, int64_t now)
     p->open = false;
     if (p->between > 0 && p->between < half) /* Usually half of the window follows a request. */
         own = own / p->between * half;
+    /* Other traffic can fall between the two requests, and only adds time. So the lower of two results
+     * counts. */
+    int64_t earlier_cost = c->flow.byte_cost;
+    c->flow.byte_cost = own / half;
+    if (earlier_cost > 0 && earlier_cost < c->flow.byte_cost)
+        own = earlier_cost * half;
     while (c->flow.window << doublings < REMOTE_WINDOW_LEAP)
         doublings++;
     resize_window(c, own, p->first_took, doublings);

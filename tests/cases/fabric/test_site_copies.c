@@ -34,8 +34,9 @@ static void read_beside_upload(unsigned seconds, unsigned chunks)
 
 static void a_source_keeps_up_beside_an_upload(void)
 {
-    for (unsigned chunks = 2; chunks <= 4; chunks += 2) {
-        open_link(60 * MS, 250000, "");
+    for (unsigned i = 0; i < 8; i++) { /* The round trip shifts the copy's rounds against the upload's. */
+        unsigned chunks = i % 2 == 0 ? 2 : 4;
+        open_link((60 + i / 2 * 17) * MS, 250000, "");
         create(AT_HUB, "FILES", "'subjects':['chunk'],'max_msgs':4");
         create(AT_HUB, "ALL", "'sources':[" FROM_SITE("R") "]");
         read_beside_upload(4, 0);

@@ -7,9 +7,14 @@
 #include "jetstream/stream/policy.h"
 #include "store/consumer/state_log.h"
 
-static bool in_memory(const struct hosted_stream *s, const struct consumer_config *config)
+/* A mirror or source requests a new direct consumer after a restart, and a limits stream keeps nothing for
+ * the old one. One that an earlier release has stored opens its files, so that its end removes them. */
+static bool in_memory(const struct hosted_stream *s, slice name, const struct consumer_config *config)
 {
-    return config->mem_storage || stream_config(s->engine)->storage == STORE_MEMORY;
+    const struct stream_config *stream = stream_config(s->engine);
+    return config->mem_storage || stream->storage == STORE_MEMORY ||
+           (config->direct && stream->retention == RETENTION_LIMITS &&
+            !stored_has_consumer(&s->shard->node->root, s->dir, name));
 }
 
 /* Returns 0 if every confirmation waits for an fsync. */
@@ -31,7 +36,7 @@ static bool make_options(struct hosted_stream *s, slice name, const struct consu
                                          .sync_interval_ns = sync_interval_of(s),
                                          .policy = consumer_policy_of(config, stream_config(s->engine))};
     o->keys.info = s->account->name;
-    if (in_memory(s, config))
+    if (in_memory(s, name, config))
         return true;
     o->host = &s->shard->host;
     o->dir = dir;

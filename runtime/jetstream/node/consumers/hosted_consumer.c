@@ -831,8 +831,8 @@ void hosted_consumer_retire(struct hosted_consumer *c)
     set_state(c, HOSTED_CONSUMER_RETIRED);
 }
 
-/* A mirror or source requests a new consumer after a restart, and a limits stream keeps nothing for the old
- * one. */
+/* Such a consumer has files only if an earlier release has created it, or the stream had another retention.
+ */
 static bool is_disposable(const struct hosted_consumer *c)
 {
     return c->engine != NULL && consumer_config(c->engine)->direct &&
