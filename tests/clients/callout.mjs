@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { createConnection } from 'node:net';
 import { certs, isMidge, load, next, Peer, runAll, sleep, status, WAIT_MS, within } from './peer.mjs';
 import { accountToken, bytes, claimsOf, creds, FREE, now, sign } from './tokens.mjs';
@@ -281,13 +281,46 @@ async function onlyAUserJwtIsPassedAsOneWithoutAnOperator() {
     await peer.close();
 }
 
+async function eventsNameTheUserOfALeafNode() {
+    const operator = createOperator();
+    const [system, auth, app] = [createAccount(), createAccount(), createAccount()];
+    const [admin, service, site, guest] = [createUser(), createUser(), createUser(), createUser()];
+    const authorization = { auth_users: [service.getPublicKey()], allowed_accounts: [app.getPublicKey()] };
+    const preloads = [[system], [auth, { authorization }], [app]].map(([pair, more]) => `${pair.getPublicKey()}: ${accountToken(operator, pair, more)}`);
+    const hub = await Peer.start(`operator: ${sign(operator, { sub: operator.getPublicKey(), nats: { system_account: system.getPublicKey(), type: 'operator', version: 2 } })}
+        resolver: MEMORY
+        leafnodes { listen: "127.0.0.1:-1" }
+        resolver_preload { ${preloads.join('\n')} }`);
+    const login = (user, account) => hub.connect({ authenticator: creds(user, sign(account, { sub: user.getPublicKey(), nats: FREE })) });
+    const [boss, nc] = [await login(admin, system), await login(service, auth)];
+    await serve(nc, auth, null, () => ({ name: 'harbour', by: app, nats: FREE }));
+    const events = boss.subscribe(`$SYS.ACCOUNT.${app.getPublicKey()}.CONNECT`)[Symbol.asyncIterator]();
+    await boss.flush();
+    const connectEvent = async (user, jwt) => {
+        const file = `${hub.folder}/site.creds`;
+        writeFileSync(file, `-----BEGIN NATS USER JWT-----\n${jwt}\n------END NATS USER JWT------\n\n-----BEGIN USER NKEY SEED-----\n${Buffer.from(user.getSeed())}\n------END USER NKEY SEED------\n`);
+        const leaf = await Peer.start(`leafnodes { remotes: [ { url: "nats-leaf://${await hub.addressOf('leafnode connections')}", credentials: "${file}" } ] }`);
+        const { client } = (await within(events.next(), 'the connect event')).value.json();
+        await leaf.close();
+        return [client.kind, client.user, client.jwt, client.issuer_key, client.tags];
+    };
+    const jwt = sign(app, { sub: site.getPublicKey(), nats: { tags: ['site:7'], ...FREE } });
+    assert.deepEqual(await connectEvent(site, jwt), ['Leafnode', site.getPublicKey(), jwt, app.getPublicKey(), ['site:7']]);
+    assert.deepEqual(await connectEvent(guest, sign(auth, { sub: guest.getPublicKey(), nats: FREE })), ['Leafnode', 'harbour', undefined, undefined, undefined]);
+    await boss.close();
+    await nc.close();
+    await hub.close();
+}
+
 // A leaf node is let in by nobody else either.
 async function leafNodesAreAskedAboutToo() {
     const issuer = createAccount();
     const hub = await Peer.start(`${configuration(issuer)}\nleafnodes { listen: "127.0.0.1:-1" }`);
     const address = await hub.addressOf('leafnode connections');
     const service = await hub.connect({ user: 'auth', pass: 'auth' });
-    const asked = await serve(service, issuer, null, ({ connect_opts: { pass } }) => (pass === 'right' ? { aud: 'APP', nats: FREE } : 'no'));
+    const asked = await serve(service, issuer, null, ({ connect_opts: { pass } }) => (pass === 'right' ? { aud: 'APP', name: 'harbour', nats: FREE } : 'no'));
+    const refusals = service.subscribe('$SYS.ACCOUNT.CLIENT.AUTH.ERR');
+    await service.flush();
     const leaf = (login) => Peer.start(`leafnodes { remotes: [ { url: "nats-leaf://${login}@${address}" } ] }`);
     const good = await leaf('site:right'), bad = await leaf('own:own'); // the second is one of the users
     for (const [what, peer, end] of [['the leaf node', hub, /lid:\d+ - Leafnode connection created/], ['its refusal', bad, /Authorization Violation/]])
@@ -301,6 +334,8 @@ async function leafNodesAreAskedAboutToo() {
         two.publish('across', 'x');
     await heard;
     assert.equal(asked.find((a) => a.nats.connect_opts.user === 'site').nats.client_info.kind, 'Leafnode');
+    const { client, reason } = (await next(refusals)).json();
+    assert.deepEqual([client.kind, client.user, reason], ['Leafnode', 'own', 'Auth callout service returned an error: no']);
     for (const nc of [one, two, service])
         await nc.close();
     for (const peer of [good, bad, hub])
@@ -311,6 +346,7 @@ await runAll({
     theServiceDecides,
     whoSaysNothingIsAskedAboutToo,
     leafNodesAreAskedAboutToo,
+    eventsNameTheUserOfALeafNode,
     aNameThatIsOnlySaidCountsForNothing,
     theChainOfACertificateIsShown,
     requestsMayBeSealed,

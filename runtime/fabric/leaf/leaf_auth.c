@@ -23,6 +23,18 @@ static slice guessed_name(const struct leaf_check *c)
     return c->request.token.len > 0 ? SLICE_EMPTY : c->request.user;
 }
 
+/* The key in the JWT of an auth callout service is temporary, and names nobody. */
+static slice user_name(const struct leaf_check *c)
+{
+    const struct login *login = &c->auth.login;
+    const struct jwt *user = login->called_out ? login->presented : login->user;
+    if (c->answer != NULL && c->answer->verdict == LOGIN_OK && c->answer->name.len > 0)
+        return c->answer->name;
+    if (c->request.nkey.len + c->request.user.len > 0)
+        return c->request.nkey.len > 0 ? c->request.nkey : c->request.user;
+    return user != NULL ? user->subject : SLICE_EMPTY;
+}
+
 static void refuse(struct leaf *f, const struct leaf_check *c)
 {
     const struct auth *a = &c->auth;
@@ -43,6 +55,8 @@ static void refuse(struct leaf *f, const struct leaf_check *c)
     auth_error_text(&c->request, text, sizeof text);
     link_log(&f->link, LOG_ERR, "%s", text);
     net_conn_send(&f->link.conn, SLICE_LIT("-ERR 'Authorization Violation'\r\n"));
+    leaf_report_refusal(f, c->answer != NULL ? c->answer->account : NULL,
+                        c->answer != NULL && c->answer->reason != NULL ? c->answer->reason : reason);
     link_close(&f->link, reason);
 }
 
@@ -65,17 +79,11 @@ static char *tags_as_json(const struct codec_json_strings *tags)
     return NULL;
 }
 
-/* For those who watch who comes. */
+/* Keeps the JWT's details for monitoring. */
 static void know_user(struct leaf *f, const struct leaf_check *c)
 {
     const struct auth_request *said = &c->request;
     const struct login *login = &c->auth.login;
-    slice name = said->nkey.len > 0    ? said->nkey
-                 : said->user.len > 0  ? said->user
-                 : login->user != NULL ? login->user->subject
-                                       : SLICE_EMPTY;
-    if (!c->again) /* Other loops read the name. */
-        snprintf(f->user, sizeof f->user, "%.*s", LOG_SLICE(name));
     if (c->again || login->user == NULL || login->called_out)
         return;
     f->issuer = strndup((const char *)slice_ptr(login->user->issuer), login->user->issuer.len);
@@ -116,6 +124,8 @@ static void conclude(struct leaf_check *c)
     struct leaf *f = c->leaf;
     f->check = NULL;
     f->principal.judged_by = c->auth.generation;
+    if (!c->again) /* Other loops read the name of an admitted connection. */
+        snprintf(f->user, sizeof f->user, "%.*s", LOG_SLICE(user_name(c)));
     if (c->overloaded || (c->auth.verdict != AUTH_OK && c->auth.no_memory)) {
         link_refuse(&f->link, "Authentication Timeout", "Authentication Timeout");
     } else if (c->auth.verdict != AUTH_OK) {
@@ -130,6 +140,7 @@ static void conclude(struct leaf_check *c)
     }
     auth_cancel(&c->auth, &c->loop->reader);
     c->request.login = NULL;
+    c->answer = NULL;
     if (f->link.conn.closing) {
         free(c);
         return;
@@ -249,6 +260,7 @@ static void answered(void *ctx, struct client_callout_result *r)
         free(c);
         return;
     }
+    c->answer = r;
     conclude(c);
     net_conn_resume(&f->link.conn);
 }

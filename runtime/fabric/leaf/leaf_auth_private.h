@@ -11,6 +11,7 @@
 #include "client/login_queue.h"
 #include <midge/connect.h>
 
+struct client_callout_result;
 struct leaf;
 
 /* The state of one authentication. It is kept after success, for reauthentication. */
@@ -21,6 +22,7 @@ struct leaf_check {
     struct auth_request request;
     struct account_load_request wish;
     struct login_entry entry;
+    const struct client_callout_result *answer; /* of an auth callout service, while it is applied; or NULL */
     /* an account fetch, and an auth callout, have been started */
     bool fetched, asked;
     bool overloaded;                   /* the server was too busy to check the credentials */

@@ -400,6 +400,8 @@ void leaf_introduce(struct leaf *f); /* initializes `who` */
 /* [its loop] Reports a disconnect or, on a hub only, a connect as a system event. The connection must have
  * an account. */
 void leaf_report(struct leaf *f, enum client_event_kind news);
+/* Publishes the events of a refused login. `service` is the account of the auth callout service, or NULL. */
+void leaf_report_refusal(struct leaf *f, struct account *service, const char *reason);
 /* [its loop] Adds the connection to monitoring's closed connections, whether it authenticated or not. */
 void leaf_remember(struct leaf *f);
 

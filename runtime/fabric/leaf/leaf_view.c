@@ -15,15 +15,23 @@
 static void tell(const struct leaf *f, struct client_info *out)
 {
     const struct link *l = &f->link;
+    const struct account *a = f->principal.account;
+    const struct login *login = principal_login(&f->principal);
     *out = (struct client_info){.host = slice_str(l->ip),
                                 .id = l->peer.number,
-                                .account = f->principal.account->name,
+                                .account = a != NULL ? a->name : SLICE_LIT(ACCOUNT_GLOBAL),
                                 .user = slice_str(f->user),
                                 .rtt = atomic_load_explicit(&l->rtt, memory_order_relaxed),
                                 .kind = SLICE_LIT("Leafnode")};
     if (l->dial == NULL) { /* a hub says no more of itself than its address */
         out->name = slice_str(f->name);
         out->version = slice_str(f->version);
+    }
+    if (login != NULL && !login->called_out) {
+        out->jwt = f->jwt != NULL ? slice_str(f->jwt) : SLICE_EMPTY;
+        out->issuer_key = login->user->issuer;
+        out->name_tag = login->user->name;
+        out->tags = login->user->tags;
     }
     out->start = time_text_local(l->started, out->start_text);
 }
@@ -40,7 +48,8 @@ void leaf_introduce(struct leaf *f)
     f->who = (struct origin_client){.cid = f->link.peer.number, .tell = tell_requests};
 }
 
-void leaf_report(struct leaf *f, enum client_event_kind news)
+/* A NULL `account` is that of the connection, or else the global one. */
+static void report(struct leaf *f, enum client_event_kind news, struct account *account, const char *reason)
 {
     struct client_host *h = leaf_nodes_of(f)->options.client_host;
     struct link *l = &f->link;
@@ -48,18 +57,30 @@ void leaf_report(struct leaf *f, enum client_event_kind news)
     if (h == NULL || h->report == NULL || l->conn.loop->stopping)
         return;
     tell(f, &info);
+    account = account != NULL ? account : f->principal.account;
     struct client_report r = {.news = news,
-                              .account = f->principal.account,
+                              .account =
+                                  account != NULL ? account : accounts_global(accounts_now(&h->accounts)),
                               .info = &info,
                               .in_msgs = atomic_load_explicit(&l->in_msgs, memory_order_relaxed),
                               .in_bytes = atomic_load_explicit(&l->in_bytes, memory_order_relaxed),
-                              .reason = l->reason != NULL ? l->reason : "Client Closed",
+                              .reason = reason,
                               .joined = true};
     outbox_lock(&l->conn.out);
     r.out_msgs = l->conn.out.msgs;
     r.out_bytes = l->conn.out.bytes;
     outbox_unlock(&l->conn.out);
     h->report(h->report_ctx, delivery_on(l->params->delivery, l->conn.loop), &r);
+}
+
+void leaf_report(struct leaf *f, enum client_event_kind news)
+{
+    report(f, news, NULL, f->link.reason != NULL ? f->link.reason : "Client Closed");
+}
+
+void leaf_report_refusal(struct leaf *f, struct account *service, const char *reason)
+{
+    report(f, CLIENT_REFUSED, service, reason);
 }
 
 /* ---- those that are gone ---- */
