@@ -15,7 +15,8 @@
 
 #include <stdatomic.h>
 
-#define STORE_BLOCK_MAX (8u << 20)
+#define STORE_BLOCK_MAX   (8u << 20)
+#define STORE_BLOCK_SMALL 32000u
 
 struct env_loop;
 struct memory_budget;

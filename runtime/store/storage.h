@@ -40,10 +40,11 @@ struct storage_options {
     const char *dir;        /* folder of the journal; created when missing */
     unsigned journal_above; /* dirty files in a group beyond which the journal is used; 0: 1 */
     uint64_t journal_bytes; /* size at which a journal segment is retired; 0: 64 MiB */
-    bool ahead;      /* write a segment's space before it is needed, when there is nothing else to do */
-    bool parallel;   /* short-lived threads may help with many fsyncs */
-    bool dry_run;    /* the disk keeps its changes in memory, so a start need not copy the journal */
-    bool keeps_room; /* keep a headroom and a reserve on the disk (storage_space.c) */
+    bool ahead;         /* write a segment's space before it is needed, when there is nothing else to do */
+    bool parallel;      /* short-lived threads may help with many fsyncs */
+    unsigned syncs_max; /* the most fsyncs that those threads and their caller have in flight; 0: 33 */
+    bool dry_run;       /* the disk keeps its changes in memory, so a start need not copy the journal */
+    bool keeps_room;    /* keep a headroom and a reserve on the disk (storage_space.c) */
     /* A file below `dir` that any other server deletes when it starts, or NULL. Without that file a start
      * skips the edits of the directories that another server has changed (storage_foreign.c). */
     const char *witness;

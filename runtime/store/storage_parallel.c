@@ -30,6 +30,8 @@ void storage_in_parallel(const struct storage *st, const struct storage_calls *c
     struct spread s = {.calls = calls};
     pthread_t threads[THREADS_MAX];
     size_t started = 0, wanted = st->opt.parallel ? count / PER_THREAD : 0;
+    if (st->opt.syncs_max > 0 && wanted > st->opt.syncs_max)
+        wanted = st->opt.syncs_max;
     pthread_mutex_init(&s.lock, NULL);
     while (started + 1 < wanted && started < THREADS_MAX &&
            pthread_create(&threads[started], NULL, serve, &s) == 0)

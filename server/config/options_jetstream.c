@@ -365,7 +365,9 @@ static const struct opt_key keys[] = {
             OPT_UNSET("64MB"), OPT_RESTART("JetStreamMaxCatchup"),
             "Bytes that may be in flight to all replicas that fetch a stream from this server."),
     OPT_KEY("max_concurrent_io", OPT_FIELD_SET(OPT_INTEGER, max_concurrent_io, set_concurrent_io), OPT_NONE,
-            OPT_RESTART("JetStreamConcurrentIOs"), "Accepted for compatibility (4 to 8192); no effect."),
+            OPT_RESTART("JetStreamConcurrentIOs"),
+            "The most files (4 to 8192) that a checkpoint or a start syncs at once. It never syncs more than "
+            "33."),
 };
 #undef OPT_OWNER
 const struct opt_block opt_jetstream_block = {OPT_KEYS("jetstream", keys), OPT_IN_OPTIONS(jetstream),

@@ -194,6 +194,7 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
         .batches = batches_of(&js->limits),
         .max_payload = o->max_payload,
         .max_pending = o->max_pending,
+        .max_concurrent_io = (unsigned)js->max_concurrent_io,
         .max_buffered_msgs = js->max_buffered_msgs > 0 ? size_clamp(js->max_buffered_msgs) : BUFFERED_MSGS,
         .max_buffered_size = js->max_buffered_size > 0 ? size_clamp(js->max_buffered_size) : BUFFERED_SIZE,
         .server = client_settings(h)->info.server_name,

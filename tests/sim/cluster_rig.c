@@ -289,7 +289,7 @@ bool rig_create(struct cluster_rig *r, unsigned server, const char *config)
 {
     char body[512];
     snprintf(body, sizeof body, "{\"name\":\"S\",\"subjects\":[\"s.>\"],%s}", config);
-    return rig_await(r, server, "$JS.API.STREAM.CREATE.S", body, "raft_group");
+    return rig_await(r, server, "$JS.API.STREAM.CREATE.S", body, r->count > 1 ? "raft_group" : "\"created\"");
 }
 
 bool rig_publish(struct cluster_rig *r, unsigned server, uint64_t first, uint64_t last, unsigned subjects,

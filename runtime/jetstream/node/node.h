@@ -53,10 +53,11 @@ struct js_node_options {
     int64_t max_memory;  /* bytes; -1: no limit */
     int64_t max_storage; /* bytes; -1: no limit */
     enum store_sync sync;
-    int64_t sync_interval_ns;  /* 0: two minutes */
-    size_t cache;              /* bytes of the read caches of all shards together; 0: the default */
-    struct store_keys keys;    /* the node sets `info` for each account */
-    struct tier_service *tier; /* the node creates it, and the caller gives it a bucket */
+    int64_t sync_interval_ns;   /* 0: two minutes */
+    unsigned max_concurrent_io; /* see storage_options.syncs_max */
+    size_t cache;               /* bytes of the read caches of all shards together; 0: the default */
+    struct store_keys keys;     /* the node sets `info` for each account */
+    struct tier_service *tier;  /* the node creates it, and the caller gives it a bucket */
     struct js_server_limits limits;
     uint64_t max_queued_messages, max_queued_bytes; /* of one MQTT session; 0: no limit */
     bool queues_give_way_to_all;                    /* see struct queue_limits */

@@ -8,9 +8,20 @@
 #define TAIL_MOST        ((size_t)1 << 20) /* of the last block in memory, when all of it is written */
 #define TAIL_ROOM        (4 * TAIL_MOST) /* of its image, which then need not grow for the writes in flight */
 #define BUSY_PART        16 /* A stream that fills this part of its first block will likely fill it all. */
+#define BUSY_SMALL_BLOCK (UINT64_C(1024) * 1024)
 #define RESERVE_FIRST    (UINT64_C(16) * 1024)
 #define RESERVE_STEP_MAX (UINT64_C(1024) * 1024)
 #define HISTORY_MAX      1024 /* the highest limit for each subject at which the index lists sequences */
+
+/* A commit writes one block. So the small block of a stream with a low max_bytes takes more while its writers
+ * are ahead of the disk, which would otherwise get only 32 kB for each fsync. */
+static uint64_t block_limit(const struct file_store *fs)
+{
+    if (fs->block_size != STORE_BLOCK_SMALL || !fs_is_async(fs))
+        return fs->block_size;
+    const struct block *b = last_block(fs);
+    return fs->commit.out || b->handed < b->raw ? BUSY_SMALL_BLOCK : fs->block_size;
+}
 
 /* Space on the disk for the block up to `need` bytes, taken ahead in growing steps, so that a full disk
  * refuses a message before anything has happened to it. */
@@ -21,8 +32,8 @@ static enum store_rc reserve(struct block *b, uint64_t need)
     bool scarce = storage_is_scarce(storage_of(b->fs->host.port));
     uint64_t step = b->reserved < RESERVE_FIRST || scarce ? RESERVE_FIRST : b->reserved;
     uint64_t want = b->reserved + (step < RESERVE_STEP_MAX ? step : RESERVE_STEP_MAX);
-    if (want > b->fs->block_size)
-        want = b->fs->block_size;
+    if (want > block_limit(b->fs))
+        want = block_limit(b->fs);
     if (want < need)
         want = need;
     int rc = storage_file_reserve(b->file, want);
@@ -104,7 +115,7 @@ static enum store_rc make_room(struct file_store *fs, size_t n, struct block **o
 {
     struct block *b = last_block(fs);
     size_t room = n;
-    if (b->raw > 0 && b->raw + n > fs->block_size) {
+    if (b->raw > 0 && b->raw + n > block_limit(fs)) {
         enum store_rc rc = fs_new_block(fs);
         if (rc != STORE_OK)
             return rc;

@@ -532,14 +532,13 @@ static const struct store_ops file_ops = {
 
 /* ---- block sizes ---- */
 
-#define SMALL_BLOCK  32000u
 #define MEDIUM_BLOCK (4u << 20)
 
 static uint64_t from_estimate(uint64_t estimate)
 {
     uint64_t b = estimate / 4 + 1;
     b = b % 100 == 0 ? b : b + 100 - b % 100;
-    return b <= SMALL_BLOCK ? SMALL_BLOCK : b >= STORE_BLOCK_MAX ? STORE_BLOCK_MAX : MEDIUM_BLOCK;
+    return b <= STORE_BLOCK_SMALL ? STORE_BLOCK_SMALL : b >= STORE_BLOCK_MAX ? STORE_BLOCK_MAX : MEDIUM_BLOCK;
 }
 
 uint64_t file_store_block_size(const struct file_store_sizing *z)

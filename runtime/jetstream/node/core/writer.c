@@ -105,6 +105,7 @@ bool js_writer_open(struct js_writer *w, const struct js_node_options *o, char e
                                  .keeps_room = true,
                                  .env = o->env,
                                  .parallel = !alone,
+                                 .syncs_max = o->max_concurrent_io,
                                  .wake = wake_groups,
                                  .wake_bulk = alone ? NULL : wake_bulk,
                                  .wake_ctx = w,
