@@ -33,9 +33,10 @@ static bool close_one(struct client *c, void *ctx)
     struct close_round *r = ctx;
     if (client_flush_backlog(c))
         return true;
-    if (atomic_fetch_sub(&r->left, 1) <= 0)
+    if (!client_is_retiring(c) && atomic_fetch_sub(&r->left, 1) <= 0)
         return false;
-    client_close(c, CLOSE_SHUTDOWN);
+    if (!client_retire(c))
+        client_close(c, CLOSE_SHUTDOWN);
     return true;
 }
 

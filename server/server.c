@@ -62,6 +62,13 @@ static void worker_stop(struct net_loop *l, void *ctx)
         js_node_loop_stop(s->jetstream, l);
 }
 
+static void stop_accepting(struct server *s)
+{
+    if (net_listener_close(s->listener))
+        log_dbg(server_log(s), "Client accept loop exiting.."); /* not said of lame duck mode */
+    websocket_server_close(s->websocket);
+}
+
 static void loop_stop(struct net_loop *l, void *ctx)
 {
     struct server *s = ctx;
@@ -71,9 +78,7 @@ static void loop_stop(struct net_loop *l, void *ctx)
     monitor_loop_stop(s->monitor, l);
     if (l->index != 0 || s->listener == NULL || s->websocket == NULL) /* NULL: make_loops has failed. */
         return;
-    if (net_listener_close(s->listener))
-        log_dbg(server_log(s), "Client accept loop exiting.."); /* not said of lame duck mode */
-    websocket_server_close(s->websocket);
+    stop_accepting(s);
     mqtt_server_close(s->mqtt);
     monitor_close(s->monitor);
     system_stop(s->system);
@@ -90,6 +95,7 @@ static void loop_stop(struct net_loop *l, void *ctx)
     if (s->leafs != NULL)
         leaf_nodes_stop(s->leafs);
     lame_duck_stop(&s->duck);
+    reply_drain_stop(&s->replies, l);
     net_disarm(l, &s->handover_poll);
 }
 
@@ -98,6 +104,13 @@ static void loop_stop(struct net_loop *l, void *ctx)
 #define HANDOVER_POLL_NS INT64_C(5000000)
 #define HANDOVER_MAX_NS  INT64_C(5000000000)
 
+static void announce_end(void *ctx)
+{
+    struct server *s = ctx;
+    system_publish_shutdown(s->system);
+    s->config.done(s->config.ctx, 0);
+}
+
 static void finish(void *ctx)
 {
     struct server *s = ctx;
@@ -105,8 +118,8 @@ static void finish(void *ctx)
     if (s->jetstream != NULL && js_node_is_handing_over(s->jetstream) && l->now < s->handover_deadline &&
         net_arm(l, &s->handover_poll, l->now + HANDOVER_POLL_NS, finish, s))
         return;
-    system_publish_shutdown(s->system);
-    s->config.done(s->config.ctx, 0);
+    stop_accepting(s);
+    reply_drain_start(&s->replies, s->host.loops, announce_end, s);
 }
 
 /* The leaders on this server pass their requests to their successors before the routes close. */

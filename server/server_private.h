@@ -20,6 +20,7 @@
 #include "server/wiring/jetstream.h"
 #include "server/lame_duck.h"
 #include "server/rate_drain.h"
+#include "server/reply_drain.h"
 #include "server/wiring/leafnodes.h"
 #include "server/monitor/monitor.h"
 #include "server/oidc/key_service.h"
@@ -69,6 +70,7 @@ struct server {
     struct leaf_nodes *_Atomic leafs; /* NULL: no leaf node listener or remotes */
     struct gateways *gateways;        /* NULL: no gateways */
     struct rate_drain drain;
+    struct reply_drain replies;
     struct lame_duck duck;
     struct net_timer handover_poll; /* while the server waits for its handovers before it ends */
     int64_t handover_deadline;

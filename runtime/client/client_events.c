@@ -308,8 +308,9 @@ static void begin_read(struct client *c)
 }
 
 /* Returns whether the next event of `in` may be handled now. A copy of the parser looks at it, so a publish
- * that must wait for the rate limit stays unread. It is charged only when its payload is complete. */
-static __attribute__((noinline)) bool is_within_rate(struct client *c, slice in)
+ * that must wait for the rate limit or for the close stays unread. It counts only when its payload is
+ * complete. */
+static __attribute__((noinline)) bool admits_next(struct client *c, slice in)
 {
     struct codec_client parser = c->parser;
     struct codec_client_event ev;
@@ -320,8 +321,11 @@ static __attribute__((noinline)) bool is_within_rate(struct client *c, slice in)
                : ev.kind != CODEC_CLIENT_PAYLOAD)
         return true;
     const struct codec_client_pub *pub = is_pub ? &ev.pub : &c->pending->pub;
-    return principal_take_free_ack(&c->principal, &c->conn.out, pub->subject, pub->reply, pub->size) ||
-           client_within_rate(c, pub->size);
+    if (c->principal.rate != NULL &&
+        !principal_take_free_ack(&c->principal, &c->conn.out, pub->subject, pub->reply, pub->size) &&
+        !client_within_rate(c, pub->size))
+        return false;
+    return c->retired_at == 0 || client_retiring_admits(c, pub);
 }
 
 size_t client_bytes(struct net_conn *conn, slice all)
@@ -342,7 +346,7 @@ size_t client_bytes(struct net_conn *conn, slice all)
     delivery_begin_read(d);
     while (may_go_on(c)) {
         struct codec_client_event ev;
-        if (delivery_yields(d, &c->conn, in) || (c->principal.rate != NULL && !is_within_rate(c, in)))
+        if (delivery_yields(d, &c->conn, in) || (client_checks_each_publish(c) && !admits_next(c, in)))
             break;
         if (run_is_due(&tries) && in.len > 0) {
             run_tried(&tries, client_publish_run(c, &in));
@@ -375,4 +379,5 @@ void client_events_free(struct client *c)
 {
     net_conn_sink(&c->conn, NULL, 0);
     drop_pending(c);
+    client_forget_last_request(c);
 }

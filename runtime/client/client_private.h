@@ -79,6 +79,11 @@ void client_say_close(struct client *c, enum close_reason why);
 struct codec_connect client_with_cookies(const struct client *c, struct codec_connect o);
 
 /* client_events.c: lines to actions */
+/* A rate limit and a retirement decide for one message at a time. */
+static inline bool client_checks_each_publish(const struct client *c)
+{
+    return c->principal.rate != NULL || c->retired_at != 0;
+}
 size_t client_bytes(struct net_conn *conn, slice in);
 void client_sunk(struct net_conn *conn);
 void client_events_free(struct client *c);
@@ -166,6 +171,11 @@ void client_attention(struct net_conn *conn);
 /* client_leave.c */
 /* From here on none of its subscriptions gets anything, and their sids are free. */
 void client_drop_all_subs(struct client *c);
+
+/* client_retire.c */
+/* Returns whether a retiring client's next publish may pass. If not, it has parked the connection. */
+bool client_retiring_admits(struct client *c, const struct codec_client_pub *pub);
+void client_forget_last_request(struct client *c);
 
 /* client_tell.c */
 void client_begin_origin(struct client *c);

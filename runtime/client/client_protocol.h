@@ -74,12 +74,14 @@ struct client {
     struct codec_client parser;
     struct sid_map subs;
     struct pending_pub *pending;
-    struct client_options *options; /* what CONNECT said; NULL before the first one */
-    struct origin origin;           /* as a publisher */
-    struct origin_client who;       /* ... asked who it is */
-    struct shadows shadows;         /* of its subscriptions in other accounts */
-    struct cert_identity *cert;     /* of the peer's certificate, when it names the user */
-    struct auth_attempt *auth;      /* a password hash is being computed elsewhere */
+    struct client_options *options;    /* what CONNECT said; NULL before the first one */
+    struct origin origin;              /* as a publisher */
+    struct origin_client who;          /* ... asked who it is */
+    struct shadows shadows;            /* of its subscriptions in other accounts */
+    struct cert_identity *cert;        /* of the peer's certificate, when it names the user */
+    struct auth_attempt *auth;         /* a password hash is being computed elsewhere */
+    struct last_request *last_request; /* client_retire.c; NULL: none */
+    int64_t retired_at;                /* when client_retire was first called; 0: never */
     struct log_budget log_budget;
     uint32_t
         logged_rules[2];  /* hashes of the subscribe and publish rules that client_log_rule has named last */

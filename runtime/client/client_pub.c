@@ -318,10 +318,9 @@ void client_publish_now(struct client *c, const struct codec_client_pub *pub, sl
 
 /* ---- runs ---- */
 
-/* A rate limit decides for one message at a time. */
 static bool allows_runs(struct client *c)
 {
-    return !c->verbose && c->principal.rate == NULL && !client_tracing(c) && !checks_targets(c) &&
+    return !c->verbose && !client_checks_each_publish(c) && !client_tracing(c) && !checks_targets(c) &&
            codec_client_at_verb(&c->parser);
 }
 

@@ -95,7 +95,7 @@ struct request *choose_request(struct consumer *c, size_t size, bool first, int6
         } else if (r->bytes_left > 0 && size > (uint64_t)r->bytes_left) {
             waiting_refuse(c, r, "409 Message Size Exceeds MaxBytes");
         } else if (pins && !is_pinned(c) && !c->sink->interest(c->ctx, r->reply)) {
-            waiting_end(c, r);
+            waiting_set_aside(c, r, now);
         } else {
             if (pins && !is_pinned(c))
                 give_pin(c, r, now);

@@ -116,7 +116,7 @@ static enum sent serve(struct consumer *c, const struct candidate *m, struct sto
         return SENT_ELSE;
     }
     if (v == CONSUMER_NO_INTEREST) {
-        waiting_end(c, r);
+        waiting_set_aside(c, r, now);
         return SENT_ELSE;
     }
     enum sent sent = record(c, m, now);

@@ -1,7 +1,12 @@
 /* The queue of waiting pull requests, which is served from the front (semantics 13.7). */
 #include "jetstream/consumer/consumer_private.h"
 
-#define ACK_GRACE (100 * MS)
+/* How long a pull with no_wait waits at max_ack_pending, after a message and without one. */
+#define ACK_GRACE       (100 * MS)
+#define FIRST_ACK_GRACE (2 * SEC)
+
+#define ABSENCE_MAX  (30 * SEC)
+#define ABSENCE_POLL (100 * MS) /* the shortest interval; it grows to a quarter of the absence */
 
 static void unlink_request(struct waiting *w, struct request *r)
 {
@@ -41,10 +46,14 @@ static int64_t next_look(const struct request *r)
     return r->heartbeat > 0 ? earlier(at, r->heartbeat_at) : at;
 }
 
+static int64_t capacity(const struct consumer *c)
+{
+    return c->config.max_waiting > 0 ? c->config.max_waiting : NO_LIMIT;
+}
+
 bool waiting_add(struct consumer *c, struct request *r)
 {
-    int64_t most = c->config.max_waiting > 0 ? c->config.max_waiting : NO_LIMIT;
-    if (c->waiting.count >= most)
+    if (c->waiting.count >= capacity(c))
         return false;
     link_request(c, r);
     c->waiting.count++;
@@ -63,15 +72,92 @@ void waiting_requeue(struct consumer *c, struct request *r)
     link_request(c, r);
 }
 
-void waiting_end(struct consumer *c, struct request *r)
+static void leave_queue(struct consumer *c, struct request *r)
 {
     unlink_request(&c->waiting, r);
     c->waiting.count--;
     c->waiting.no_wait -= r->no_wait;
     if (c->sink->waits != NULL)
         c->sink->waits(c->ctx, r->reply, false);
+}
+
+void waiting_end(struct consumer *c, struct request *r)
+{
+    leave_queue(c, r);
     free(r);
 }
+
+/* ---- requests whose client is away ---- */
+
+/* The server's own readers, which have a "$" subject, count their pulls and send new ones. The reply subject
+ * that an import has made never returns. */
+static bool may_return(const struct request *r)
+{
+    return r->expires > 0 && !r->no_wait && r->reply.ptr[0] != '$' &&
+           !slice_starts(r->reply, SLICE_LIT("_R_."));
+}
+
+static int64_t next_absence_check(const struct request *r, int64_t now)
+{
+    int64_t quarter = (now - r->absent_since) / 4;
+    return now + (quarter > ABSENCE_POLL ? quarter : ABSENCE_POLL);
+}
+
+void waiting_set_aside(struct consumer *c, struct request *r, int64_t now)
+{
+    if (!may_return(r) || c->waiting.absent_count >= capacity(c)) {
+        waiting_end(c, r);
+        return;
+    }
+    leave_queue(c, r);
+    r->absent_since = now;
+    r->blocked = false;
+    r->next = c->waiting.absent;
+    c->waiting.absent = r;
+    c->waiting.absent_count++;
+    set_timer(c, TIMER_REQUESTS, earlier(c->timers[TIMER_REQUESTS], next_absence_check(r, now)));
+}
+
+static struct request *take_absent(struct waiting *w, struct request **at)
+{
+    struct request *r = *at;
+    *at = r->next;
+    w->absent_count--;
+    return r;
+}
+
+static void readmit(struct consumer *c, struct request *r)
+{
+    if (waiting_add(c, r))
+        make_ready(c);
+    else
+        free(r);
+}
+
+void waiting_recall(struct consumer *c)
+{
+    while (c->waiting.absent != NULL)
+        readmit(c, take_absent(&c->waiting, &c->waiting.absent));
+}
+
+/* Returns when to check again. */
+static int64_t check_absent(struct consumer *c, int64_t now)
+{
+    int64_t look = CONSUMER_IDLE;
+    for (struct request **at = &c->waiting.absent, *r; (r = *at) != NULL;) {
+        if (now - r->absent_since >= ABSENCE_MAX || r->expires <= now) {
+            free(take_absent(&c->waiting, at));
+        } else if (c->sink->interest(c->ctx, r->reply)) {
+            readmit(c, take_absent(&c->waiting, at));
+        } else {
+            look = earlier(look, next_absence_check(r, now));
+            at = &r->next;
+        }
+    }
+    return look;
+}
+
+/* ---- the end of a request ---- */
 
 void waiting_refuse(struct consumer *c, struct request *r, const char *status)
 {
@@ -86,9 +172,11 @@ void waiting_free(struct consumer *c)
         next = r->next;
         waiting_end(c, r);
     }
+    while (c->waiting.absent != NULL)
+        free(take_absent(&c->waiting, &c->waiting.absent));
 }
 
-/* Is it over? Then its client has been told, and it is gone. */
+/* Returns true if it has taken the request out of the queue. */
 static bool is_over(struct consumer *c, struct request *r, bool at_end, int64_t now)
 {
     if (r->expires > 0 && r->expires <= now) {
@@ -103,7 +191,7 @@ static bool is_over(struct consumer *c, struct request *r, bool at_end, int64_t 
         answer(c, r->reply, "NATS/1.0 404 No Messages\r\n\r\n");
         waiting_end(c, r);
     } else if (!c->sink->interest(c->ctx, r->reply)) {
-        waiting_end(c, r);
+        waiting_set_aside(c, r, now);
     } else {
         return false;
     }
@@ -113,7 +201,7 @@ static bool is_over(struct consumer *c, struct request *r, bool at_end, int64_t 
 uint64_t waiting_sweep(struct consumer *c, bool at_end, int64_t now)
 {
     uint64_t wanted = 0;
-    int64_t look = CONSUMER_IDLE;
+    int64_t look = check_absent(c, now);
     for (struct request *r = c->waiting.first, *next; r != NULL; r = next) {
         next = r->next;
         if (is_over(c, r, at_end, now))
@@ -125,17 +213,20 @@ uint64_t waiting_sweep(struct consumer *c, bool at_end, int64_t now)
         wanted += (uint64_t)r->left;
         look = earlier(look, next_look(r));
     }
+    if (c->waiting.absent != NULL) /* The loop may have added it. */
+        look = earlier(look, next_absence_check(c->waiting.absent, now));
     set_timer(c, TIMER_REQUESTS, look);
     return wanted;
 }
 
 /* Status 404 would end a job that has a backlog. A client without an expiry may be acknowledging as it reads.
- * One with an expiry collects a batch, and gets what it has at once. */
+ * One with an expiry collects a batch, and gets what it has at once. Some clients take status 408 without a
+ * message for their own timeout, so an empty pull gives the other workers time to acknowledge. */
 void waiting_await_acks(struct consumer *c, int64_t now)
 {
     for (struct request *r = c->waiting.first; r != NULL; r = r->next) {
         if (r->no_wait && r->acks_until == 0 && (r->expires == 0 || r->delivered > 0))
-            r->acks_until = r->expires == 0 ? now + ACK_GRACE : now;
+            r->acks_until = r->expires > 0 ? now : now + (r->delivered > 0 ? ACK_GRACE : FIRST_ACK_GRACE);
     }
     (void)waiting_sweep(c, false, now);
 }

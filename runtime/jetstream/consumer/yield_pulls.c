@@ -30,6 +30,7 @@ void consumer_yield_pulls(struct consumer *c, bool (*keep)(void *ctx, slice repl
                           int64_t now)
 {
     (void)waiting_sweep(c, false, now);
+    waiting_recall(c);
     while (c->waiting.first != NULL) {
         struct request *r = c->waiting.first;
         struct codec_out body = js_out();

@@ -86,7 +86,9 @@ static void fetch(struct play *p, int i, unsigned batch)
     note(p, "fetch %u from C%d", batch, i);
     add(subject, "$JS.API.CONSUMER.MSG.NEXT.S.C%d", i);
     add(inbox, "fetch.%d", i);
-    add(body, "{\"batch\":%u,\"no_wait\":true}", batch);
+    /* An empty pull with no_wait would wait for acks while the model's timers run. */
+    bool is_held = batch_within_ack_limit(c, batch) == 0;
+    add(body, is_held ? "{\"batch\":%u,\"expires\":100000000}" : "{\"batch\":%u,\"no_wait\":true}", batch);
     conn_publish(p, subject, inbox, "", body);
     for (; batch > 0 && d.seq != 0 && !failed(p); batch--) {
         if (!conn_take(p, &p->readers[i], &d))

@@ -105,8 +105,13 @@ static void no_wait_ends_at_the_ack_limit(void)
     says(r, "in a.x 1.1.1.2 m\nin NATS/1.0 408 Request Timeout|Nats-Pending-Messages: 2|Nats-Pending-Bytes: "
             "0||\n");
     fetch(r, "in", "{\"batch\":1,\"no_wait\":true}");
-    says(r, ""); /* An ack may be in flight. */
-    pass_time(r, SECOND / 5);
+    pass_time(r, SECOND / 2);
+    says(r, ""); /* Another worker may acknowledge soon. */
+    ack(r, 1, "");
+    says(r, "in a.x 1.2.2.1 m\n");
+    fetch(r, "in", "{\"batch\":1,\"no_wait\":true}");
+    says(r, "");
+    pass_time(r, 2 * SECOND);
     says(r, "in NATS/1.0 408 Request Timeout|Nats-Pending-Messages: 1|Nats-Pending-Bytes: 0||\n");
     rig_stop(r);
 }

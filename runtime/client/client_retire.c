@@ -1,0 +1,100 @@
+/* Closes a busy client between two requests, so that each request that the server has read gets its reply.
+ *
+ * The server cannot tell which requests of a client are still open. But a stream or a service replies in
+ * order. So the next request of a retiring client is its last: an internal subscription watches for the
+ * reply, and the connection closes after it. A further request stays unread, as it would after the close. */
+#include "client/client_private.h"
+#include "delivery/internal_sub.h"
+
+#include <stdlib.h>
+
+#define MS INT64_C(1000000)
+
+#define ACTIVE_NS (250 * MS) /* A client that was silent for longer has no reply to wait for. */
+#define REPLY_NS  (500 * MS) /* the longest wait for the reply to the last request */
+
+struct last_request {
+    struct internal_sub box; /* must be first */
+    struct client *client;
+    struct account *account; /* a reference */
+    struct sub *sub;
+    struct net_timer timer;
+};
+
+bool client_retire(struct client *c)
+{
+    int64_t now = c->conn.loop->now;
+    if (c->retired_at == 0)
+        c->retired_at = now;
+    return c->last_request != NULL || (c->speech == NULL && c->in_msgs > 0 &&
+                                       now - c->last_active < ACTIVE_NS && now - c->retired_at < ACTIVE_NS);
+}
+
+bool client_is_retiring(const struct client *c)
+{
+    return c->retired_at != 0;
+}
+
+static void close_now(void *ctx)
+{
+    const struct last_request *r = ctx;
+    client_close(r->client, CLOSE_SHUTDOWN);
+}
+
+static bool on_reply(struct internal_sub *box, const struct internal_msg *m)
+{
+    struct last_request *r = (struct last_request *)box;
+    struct net_loop *l = r->client->conn.loop;
+    (void)m;
+    (void)net_arm(l, &r->timer, l->now, close_now, r); /* Moving a timer needs no memory. */
+    return true;
+}
+
+void client_forget_last_request(struct client *c)
+{
+    struct last_request *r = c->last_request;
+    if (r == NULL)
+        return;
+    c->last_request = NULL;
+    net_disarm(c->conn.loop, &r->timer);
+    if (r->sub != NULL)
+        internal_sub_unsubscribe(&r->box, r->account, r->sub);
+    account_unref(r->account, &c->conn.loop->reader);
+    internal_sub_free(&r->box, NULL);
+}
+
+/* Without memory, the request passes like any other. */
+static void watch_reply(struct client *c, slice reply)
+{
+    struct net_loop *l = c->conn.loop;
+    struct last_request *r = calloc(1, sizeof *r);
+    if (r == NULL)
+        return;
+    internal_sub_init(&r->box, client_delivery(c), 1, SIZE_MAX, on_reply);
+    r->client = c;
+    r->account = account_ref(c->principal.account);
+    r->sub = internal_sub_subscribe(&r->box, r->account, reply, SLICE_EMPTY, 0);
+    c->last_request = r;
+    if (r->sub == NULL || !net_arm(l, &r->timer, l->now + REPLY_NS, close_now, r))
+        client_forget_last_request(c);
+}
+
+/* A pull may wait for a long time, and changes nothing until it gets a message. */
+static bool is_request(const struct codec_client_pub *pub)
+{
+    return pub->has_reply && codec_subject_is_literal(pub->reply) &&
+           !permissions_reserved_reply(pub->reply) &&
+           memmem(slice_ptr(pub->subject), pub->subject.len, ".MSG.NEXT.", sizeof ".MSG.NEXT." - 1) == NULL;
+}
+
+bool client_retiring_admits(struct client *c, const struct codec_client_pub *pub)
+{
+    if (!is_request(pub))
+        return true;
+    if (c->last_request != NULL) {
+        net_conn_park(&c->conn);
+        return false;
+    }
+    watch_reply(c, pub->reply);
+    return true;
+}

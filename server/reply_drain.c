@@ -1,0 +1,69 @@
+#include "server/reply_drain.h"
+
+#include "base/container_of.h"
+#include "client/client.h"
+
+#define POLL_NS      INT64_C(5000000)
+#define DRAIN_MAX_NS INT64_C(1000000000)
+
+static void finish(struct reply_drain *d)
+{
+    void (*done)(void *ctx) = d->done;
+    d->done = NULL;
+    done(d->ctx);
+}
+
+static bool retire(struct client *c, void *ctx)
+{
+    struct reply_drain *d = ctx;
+    if (client_retire(c))
+        atomic_store(&d->expected, true);
+    return true;
+}
+
+static void ask_clients(struct net_loop *l, void *ctx)
+{
+    client_each(l, retire, ctx);
+}
+
+static void return_to_first_loop(void *ctx)
+{
+    struct reply_drain *d = ctx;
+    net_post(&d->loops->loops[0], &d->asked);
+}
+
+static void ask_loops(void *ctx)
+{
+    struct reply_drain *d = ctx;
+    atomic_store(&d->expected, false);
+    if (net_gather(d->loops, ask_clients, return_to_first_loop, d) < 0)
+        finish(d);
+}
+
+static void on_asked(struct net_task *task, struct net_loop *l)
+{
+    struct reply_drain *d = CONTAINER_OF(task, struct reply_drain, asked);
+    if (d->done == NULL)
+        return;
+    if (!atomic_load(&d->expected) || l->now >= d->deadline ||
+        !net_arm(l, &d->timer, l->now + POLL_NS, ask_loops, d))
+        finish(d);
+}
+
+void reply_drain_start(struct reply_drain *d, struct net_loops *loops, void (*done)(void *ctx), void *ctx)
+{
+    if (d->done != NULL)
+        return;
+    d->loops = loops;
+    d->asked.fn = on_asked;
+    d->deadline = loops->loops[0].now + DRAIN_MAX_NS;
+    d->done = done;
+    d->ctx = ctx;
+    ask_loops(d);
+}
+
+void reply_drain_stop(struct reply_drain *d, struct net_loop *first)
+{
+    net_disarm(first, &d->timer);
+    d->done = NULL;
+}
