@@ -109,7 +109,8 @@ static void a_replica_with_a_lost_file_waits_for_slow_peers(void)
     rig_close(&rig);
 }
 
-/* One message takes longer than three heartbeats of a mirror's consumer. Each server gets one mirror. */
+/* One message takes longer than three heartbeats of a mirror's consumer. Each of the origin's peers gets one
+ * mirror, because it has the fewest streams. */
 static void a_mirror_copies_messages_that_take_many_seconds(void)
 {
     enum { MESSAGES = 8, LARGE = 900 * KIB };
@@ -121,7 +122,7 @@ static void a_mirror_copies_messages_that_take_many_seconds(void)
         CU_ASSERT_FATAL(rig_await(&rig, LEADER, "$JS.API.STREAM.CREATE.S",
                                   "{\"name\":\"S\",\"subjects\":[\"s.>\"]}", "\"created\""));
         CU_ASSERT_EQUAL_FATAL(rig_replicas(&rig, LEADER, order), 1);
-        for (unsigned m = 0; m < rig.count; m++) {
+        for (unsigned m = 0; m < rig.count - 1; m++) {
             snprintf(subject, sizeof subject, "$JS.API.STREAM.CREATE.M%u", m);
             snprintf(body, sizeof body, "{\"name\":\"M%u\",\"mirror\":{\"name\":\"S\"}}", m);
             CU_ASSERT_FATAL(rig_await(&rig, LEADER, subject, body, "\"created\""));
@@ -130,7 +131,7 @@ static void a_mirror_copies_messages_that_take_many_seconds(void)
         uint64_t before = rig_carried(&rig, order[1]);
         CU_ASSERT_FATAL(rig_publish(&rig, order[0], 1, MESSAGES, 1, LARGE));
         rig_run(&rig, 3 * MESSAGES * seconds * RIG_SECOND);
-        for (unsigned m = 0; m < rig.count; m++) {
+        for (unsigned m = 0; m < rig.count - 1; m++) {
             snprintf(subject, sizeof subject, "$JS.API.STREAM.INFO.M%u", m);
             CU_ASSERT(rig_expect(&rig, order[0], subject, "", "\"messages\":8,"));
         }
