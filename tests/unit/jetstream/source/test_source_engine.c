@@ -18,6 +18,7 @@ struct world {
     char request[STREAM_TEXT]; /* the last one: subject|headers|data */
     char sent[STREAM_TEXT];    /* the last answer to flow control */
     char log[STREAM_TEXT];
+    unsigned warnings;
 };
 
 static bool serves_gets(const struct sourcing *s)
@@ -70,7 +71,7 @@ static void random_bytes(void *ctx, void *buf, size_t len)
 static void take_log(void *ctx, int level, const char *line)
 {
     struct world *w = ctx;
-    (void)level;
+    w->warnings += level >= 2;
     snprintf(w->log, sizeof w->log, "%s", line);
 }
 
@@ -357,6 +358,21 @@ static void test_first_retry_comes_soon(void)
     stop(&w);
 }
 
+static void test_a_refusal_is_one_warning_unless_it_passes_by_itself(void)
+{
+    static const unsigned codes[] = {10008, 10013, 10059, 10059};
+    struct world w;
+    start(&w, "\"mirror\":{\"name\":\"O\"}", "memory");
+    for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++) {
+        char reply[80];
+        snprintf(reply, sizeof reply, "{\"error\":{\"err_code\":%u,\"description\":\"no\"}}", codes[i]);
+        receive(&w, "r", "", NULL, reply);
+        CU_ASSERT_EQUAL(w.warnings, codes[i] == 10059);
+        await_request(&w);
+    }
+    stop(&w);
+}
+
 /* The request may have gone to a server that died. */
 static void test_lost_request_is_repeated_soon(void)
 {
@@ -600,6 +616,7 @@ UNIT_ENTRY(argc, argv)
         UNIT_TEST(test_mirror_skips_only_what_was_acknowledged),
         UNIT_TEST(test_mirror_warns_of_a_durable_consumer_that_expires),
         UNIT_TEST(test_first_retry_comes_soon),
+        UNIT_TEST(test_a_refusal_is_one_warning_unless_it_passes_by_itself),
         UNIT_TEST(test_the_timeout_follows_recent_pauses),
     };
     return unit_run("source_engine", tests, sizeof(tests) / sizeof(tests[0]), argc, argv);
