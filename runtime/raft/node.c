@@ -2,6 +2,7 @@
 #include "raft/replay.h"
 
 #include "base/sync_exemption.h"
+#include "store/room.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -461,6 +462,30 @@ static void settle(struct raft_node *n)
     }
 }
 
+/* Returns whether the entries of a stream or consumer would take the last space on the disk. Small ones pass,
+ * because a purge is among them, and so does a snapshot, which replaces the log. */
+static bool exhausts_disk(const struct raft_node *n, const struct raft_msg *m)
+{
+    enum { SMALL = 4096 };
+    if (m->type != RAFT_MSG_APPEND || n->port == NULL || !n->config.raft.managed ||
+        n->config.raft.volatile_log)
+        return false;
+    const struct raft_append *ae = &m->append;
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < ae->count; i++)
+        bytes += ae->entries[i].type == RAFT_NORMAL ? ae->entries[i].data.len : 0;
+    return bytes > SMALL && !storage_can_spare(storage_of(n->port), 2 * bytes); /* The journal has a copy. */
+}
+
+/* To the engine the entries are lost. A live message still counts as a heartbeat. */
+static enum raft_rc step_without_entries(struct raft_node *n, struct raft_event e)
+{
+    struct raft_msg heartbeat = *e.msg;
+    heartbeat.append.count = 0;
+    e.msg = &heartbeat;
+    return e.to.place == RAFT_TO_APPEND ? step(n, &e, NULL) : RAFT_OK;
+}
+
 enum raft_rc raft_node_event(struct raft_node *n, const struct raft_event *e, uint64_t *index)
 {
     n->now = e->now;
@@ -474,7 +499,8 @@ enum raft_rc raft_node_event(struct raft_node *n, const struct raft_event *e, ui
         return RAFT_NO_MEMORY;
     /* What a new group saves at its start shares the sync of its first vote. */
     n->defers_sync = e->type == RAFT_EV_START && n->files.names_lag;
-    enum raft_rc rc = step(n, e, index);
+    bool lacks_space = e->type == RAFT_EV_MESSAGE && exhausts_disk(n, e->msg);
+    enum raft_rc rc = lacks_space ? step_without_entries(n, *e) : step(n, e, index);
     n->defers_sync = false;
     if (n->op > 0 && (e->type == RAFT_EV_TICK || raft_is_holding(n->raft)))
         ask_for_sync(n, n->op);

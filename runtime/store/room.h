@@ -17,6 +17,9 @@ bool store_has_headroom(struct store *, uint64_t bytes);
 struct storage;
 bool storage_has_headroom(struct storage *, uint64_t bytes);
 
+/* [any] Returns whether writing `bytes` leaves an eighth of that space, which a start and a snapshot need. */
+bool storage_can_spare(struct storage *, uint64_t bytes);
+
 /* [any] Asks the disk whether only that space is left. It changes nothing. */
 bool storage_is_full(const struct storage *);
 /* [any] Returns how many jobs have failed, for lack of space or otherwise. */

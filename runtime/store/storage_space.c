@@ -74,11 +74,21 @@ bool storage_has_room(struct storage *st, uint64_t bytes)
     return !storage_is_scarce(st) || storage_check_space(st) > bytes;
 }
 
-bool storage_has_headroom(struct storage *st, uint64_t bytes)
+static bool leaves_part(struct storage *st, uint64_t bytes, unsigned part)
 {
     uint64_t space, total;
     return !storage_is_scarce(st) || (disk_space(st->opt.disk, st->dir, &space, &total) >= 0 &&
-                                      space > headroom_of(total) / RESERVE_PART + bytes);
+                                      space > headroom_of(total) / part + bytes);
+}
+
+bool storage_has_headroom(struct storage *st, uint64_t bytes)
+{
+    return leaves_part(st, bytes, RESERVE_PART);
+}
+
+bool storage_can_spare(struct storage *st, uint64_t bytes)
+{
+    return leaves_part(st, bytes, 2 * RESERVE_PART);
 }
 
 bool storage_is_full(const struct storage *st)

@@ -256,6 +256,15 @@ static void run_cancel_move(void)
     output_line("The move of stream %s was cancelled", stream);
 }
 
+static void run_begin_again(void)
+{
+    need_cluster();
+    const char *stream = operand_name(0, "stream");
+    output_confirm("give up the messages that stream %s has on a lost volume", stream);
+    api_call(cli_format("stream %s", stream), cli_format("STREAM.BEGIN_AGAIN.%s", stream), SLICE_EMPTY);
+    output_line("Stream %s begins again", stream);
+}
+
 /* Shows what each server has of the account. Returns false if one may have streams that no client can see. */
 static bool show_holdings(const char *account)
 {
@@ -337,6 +346,8 @@ const struct command cluster_commands[] = {
     {"move", "ACCOUNT STREAM SERVER", run_move, NULL, NULL, "Move a stream off a server (system account).",
      NULL},
     {"cancel-move", "STREAM", run_cancel_move, cancel_flags, NULL, "Cancel the move of a stream.", NULL},
+    {"begin-again", "STREAM", run_begin_again, force_flags, NULL,
+     "Let a stream that waits for a lost volume go on without its data.", NULL},
     {"purge-account", "ACCOUNT", run_purge_account, purge_flags, NULL,
      "Delete all streams of an account (system account).", NULL},
     {"rescue", "QUORUM", run_rescue, force_flags, NULL,

@@ -1260,6 +1260,9 @@ def test_cluster(p):
     p.run("cluster", "info", "-s", f"a:a@{p.env['NATS_URL']}", *system)
     p.run("stream", "add", "ONE")
     assert "no other replica" in p.run("cluster", "step-down", "ONE", code=REFUSED)
+    if p.program != GO:
+        p.run("cluster", "begin-again", "ONE", code=USAGE)
+        assert "does not wait for a lost volume" in p.run("cluster", "begin-again", "ONE", "-f", code=REFUSED)
     p.run("stream", "rm", "ONE", "-f")
     p.run("stream", "add", "S", "--replicas", "3")
     assert p.run("stream", "info", "S").count("Replica:") == 2

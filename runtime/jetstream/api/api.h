@@ -46,6 +46,7 @@ enum js_task_kind {
     /* Only in a cluster. The result is success or a failure. */
     JS_REPLACE_PEER, /* replace; for the consumer if one is named, else for the stream */
     JS_CANCEL_MOVE,
+    JS_BEGIN_AGAIN,   /* gives up the data of a stream that waits for a lost volume */
     JS_MOVE,          /* move */
     JS_STEP_DOWN,     /* step_down; for the meta leader if no stream is named */
     JS_SERVER_REMOVE, /* replace */

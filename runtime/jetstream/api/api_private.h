@@ -185,6 +185,7 @@ void finish_account_purge(struct js_call *, const struct js_task_result *);
 void start_replace_peer(struct js_call *);
 void start_evacuate_peer(struct js_call *);
 void start_cancel_move(struct js_call *);
+void start_begin_again(struct js_call *);
 void start_step_down(struct js_call *);
 void call_step_down(struct js_call *); /* the part shared with start_meta_step_down */
 void start_meta_step_down(struct js_call *);

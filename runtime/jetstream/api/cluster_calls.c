@@ -78,6 +78,12 @@ void start_cancel_move(struct js_call *call)
         call_run_one(call, JS_CANCEL_MOVE);
 }
 
+void start_begin_again(struct js_call *call)
+{
+    if (begin(call))
+        call_run_one(call, JS_BEGIN_AGAIN);
+}
+
 void start_step_down(struct js_call *call)
 {
     if (!begin(call))

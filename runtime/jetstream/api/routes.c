@@ -65,6 +65,8 @@ static const struct route routes[] = {
     CLUSTER(META, "STREAM.PEER.REMOVE.*", "stream_remove_peer_response", 6, 0, replace_peer),
     CLUSTER(META, "STREAM.PEER.EVACUATE.*", "stream_evacuate_peer_response", 6, 0, evacuate_peer),
     {"STREAM.CANCEL_MOVE.*", "stream_cancel_move_response", "", JS_SCOPE_META, 5, 0, start_cancel_move, finish_stream_update, NULL},
+    /* As with the info, each member of a group without a leader serves it. */
+    CLUSTER(STREAM_INFO, "STREAM.BEGIN_AGAIN.*", "stream_begin_again_response", 5, 0, begin_again),
     CLUSTER(STREAM, "STREAM.LEADER.STEPDOWN.*", "stream_leader_stepdown_response", 6, 0, step_down),
     CLUSTER(CONSUMER, "CONSUMER.LEADER.STEPDOWN.*.*", "consumer_leader_stepdown_response", 6, 7, step_down),
     CLUSTER(META, "CONSUMER.PEER.REMOVE.*.*", "consumer_remove_peer_response", 6, 7, replace_peer),

@@ -141,17 +141,6 @@ enum store_rc stream_mark_set(struct stream_marks *s, enum stream_mark kind, sli
     return rc;
 }
 
-bool stream_mark_exists(struct stream_marks *s, enum stream_mark kind, slice stream, int64_t created)
-{
-    char name[MARK_NAME_MAX], path[DISK_PATH_MAX];
-    name_of(kind, stream, created, name);
-    pthread_mutex_lock(&s->lock);
-    bool exists = table_get(&s->all, slice_str(name)) != NULL ||
-                  (s->is_incomplete && path_of(s, name, path) && root_has(s->root, path));
-    pthread_mutex_unlock(&s->lock);
-    return exists;
-}
-
 bool stream_marks_read(struct stream_marks *s, slice stream, int64_t created, unsigned *marks)
 {
     char name[MARK_NAME_MAX], path[DISK_PATH_MAX];

@@ -3,8 +3,8 @@
  * That log has the beginning of a restore, but not its end. A mark is an empty file that is named after its
  * kind, the stream and the stream's creation time.
  *
- * The marks are read once and then kept in memory, so that no query can fail. One that cannot be written
- * counts all the same, and is *owed* until stream_marks_save succeeds.
+ * The marks are read once and then kept in memory, so that a query fails only after an allocation has. One
+ * that cannot be written counts all the same, and is *owed* until stream_marks_save succeeds.
  *
  * Any thread that may wait for the disk. */
 #ifndef JETSTREAM_DIRECTORY_STREAM_MARK_H
@@ -34,7 +34,6 @@ void stream_marks_free(struct stream_marks *);
 /* Sets or removes a mark, without an fsync. The mark exists after any failure. */
 enum store_rc stream_mark_set(struct stream_marks *, enum stream_mark, slice stream, int64_t created,
                               bool on);
-bool stream_mark_exists(struct stream_marks *, enum stream_mark, slice stream, int64_t created);
 /* Sets *marks to the MARK_BIT of each mark of the stream. Returns false, with no bit set, if a mark had no
  * memory and the disk cannot tell whether it is one of these. */
 bool stream_marks_read(struct stream_marks *, slice stream, int64_t created, unsigned *marks);

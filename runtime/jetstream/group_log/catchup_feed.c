@@ -21,8 +21,9 @@ struct catchup_feed {
     uint64_t last;
     uint64_t index; /* of catchup_feed_turn */
     bool ranges;
-    bool deletes;      /* the replica wants them */
-    bool sent_deletes; /* and the last sequence had a message then, or not: */
+    bool deletes;            /* the replica wants them */
+    bool opens_with_deletes; /* It may have removed messages, whose space the new ones need. */
+    bool sent_deletes;       /* and the last sequence had a message then, or not: */
     bool sent_with_last;
     bool failed;
     int64_t bytes; /* on their way */
@@ -51,6 +52,9 @@ struct catchup_feed *catchup_feed_new(const struct catchup_link *link, struct st
     f->ranges = r->ranges;
     f->heard = f->turned = now;
     f->deletes = r->deletes;
+    struct store_state st;
+    store_state(stream_store(s), &st);
+    f->opens_with_deletes = r->deletes && r->first > 1 && st.msgs < st.last;
     f->inbox_len = inbox.len;
     memcpy(f->inbox, slice_ptr(inbox), inbox.len);
     memcpy(f->peer, slice_ptr(r->peer), r->peer.len < CATCHUP_NAME ? r->peer.len : CATCHUP_NAME);
@@ -124,16 +128,11 @@ static bool send_gap(struct catchup_feed *f, uint64_t end)
     return true;
 }
 
-/* Sends CATCHUP_DELETES, unless that was done since the last sequence lost its message. Returns true if it
- * has called the store. */
-static bool send_deletes(struct catchup_feed *f, bool has_last)
+static void send_deletes(struct catchup_feed *f)
 {
     uint8_t *state = NULL;
     size_t len = 0;
-    if (!f->deletes || (f->sent_deletes && f->sent_with_last == has_last))
-        return false;
-    f->sent_deletes = true;
-    f->sent_with_last = has_last;
+    f->opens_with_deletes = false;
     f->failed = store_encode_state(stream_store(f->stream), f->index, &state, &len) != STORE_OK;
     f->body.len = 0;
     buf_u8(&f->body, CATCHUP_DELETES);
@@ -141,6 +140,17 @@ static bool send_deletes(struct catchup_feed *f, bool has_last)
     free(state);
     if (!f->failed && !f->body.failed)
         send(f, false);
+}
+
+/* Sends CATCHUP_DELETES, unless that was done since the last sequence lost its message. Returns true if it
+ * has called the store. */
+static bool send_last_deletes(struct catchup_feed *f, bool has_last)
+{
+    if (!f->deletes || (f->sent_deletes && f->sent_with_last == has_last))
+        return false;
+    f->sent_deletes = true;
+    f->sent_with_last = has_last;
+    send_deletes(f);
     return true;
 }
 
@@ -154,8 +164,12 @@ static bool send_next(struct catchup_feed *f)
         return false;
     }
     uint64_t seq = rc == STORE_OK && m.seq <= f->last ? m.seq : f->last + 1;
-    if (seq >= f->last && send_deletes(f, seq == f->last))
+    if (seq >= f->last && send_last_deletes(f, seq == f->last))
         return true; /* `m` is no longer valid */
+    if (f->opens_with_deletes) {
+        send_deletes(f);
+        return true;
+    }
     if (seq > f->next)
         return send_gap(f, seq);
     const struct entry_message e = {

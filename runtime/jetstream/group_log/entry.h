@@ -34,6 +34,12 @@ enum entry_op {
     ENTRY_OPS
 };
 
+static inline bool entry_is_message(uint8_t op)
+{
+    return op == ENTRY_MESSAGE || op == ENTRY_MESSAGE_COMPRESSED || op == ENTRY_BATCH ||
+           op == ENTRY_BATCH_END;
+}
+
 #define ENTRY_COMPRESS_ABOVE   8192u       /* larger messages are compressed */
 #define ENTRY_DECOMPRESSED_MAX (40u << 20) /* limit of a decompressed message; above a store's limit */
 #define ENTRY_MESSAGE_BYTES    26u         /* encoded size of an empty message */

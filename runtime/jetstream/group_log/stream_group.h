@@ -119,6 +119,14 @@ bool stream_group_is_leaving(const struct stream_group *);
 bool stream_group_has_proposals(const struct stream_group *);
 /* Suspends applying entries while `on` is true, as long as the stream's consumers are not all known. */
 void stream_group_hold(struct stream_group *, bool on);
+/* While `on` is true, a catch-up requests and stores no messages. Call it after each turn. */
+void stream_group_postpone_fetch(struct stream_group *, bool on, int64_t now);
+/* While `on` is true, a message that would take the last quarter of the disk's headroom is not applied. It
+ * waits for a later turn, or for a snapshot that replaces it. */
+void stream_group_spare_disk(struct stream_group *, bool on);
+/* Makes the next turn save a snapshot if the log is long for a replica without room, or with `always` if it
+ * has any new entry. */
+void stream_group_compact_soon(struct stream_group *, bool always);
 /* Ends all catch-ups and frees the group. Call it before the stream ends. */
 void stream_group_free(struct stream_group *);
 
@@ -213,7 +221,8 @@ struct stream_group_status {
     uint64_t term;
     uint64_t failed; /* the number of refused messages (clfs) */
     bool catching_up;
-    bool replaying; /* the store is ahead of `applied` */
+    bool fetch_postponed; /* It is catching up, and stream_group_postpone_fetch has stopped that. */
+    bool replaying;       /* the store is ahead of `applied` */
     bool broken;
     uint64_t applied, processed;
     uint64_t begun; /* clients may have had replies for entries up to this index */

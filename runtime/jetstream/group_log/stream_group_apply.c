@@ -4,6 +4,7 @@
 #include "jetstream/stream/epoch_facts.h"
 
 #include "base/turn_work.h"
+#include "store/room.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -21,8 +22,26 @@ void stream_group_committed(struct stream_group *g, uint64_t index, const struct
     g->sink.wake(g->sink.ctx);
 }
 
+static bool lacks_space_for(const struct stream_group *g, const struct raft_entry *e)
+{
+    return g->spares_disk && e->type == RAFT_NORMAL && e->data.len > 0 && entry_is_message(e->data.ptr[0]) &&
+           !store_has_headroom(stream_store(g->stream), 0);
+}
+
+/* A snapshot may free the disk, so it must not wait behind messages that have no space. */
+static void drop_blocked_entries(struct stream_group *g, uint64_t covered)
+{
+    struct raft_entry e;
+    if (g->log.first == NULL || g->log.first->is_state || g->log.last->index > covered || g->purging ||
+        !committed_entry(g->log.first, &e) || !lacks_space_for(g, &e))
+        return;
+    while (g->log.first != NULL)
+        committed_drop(&g->log);
+}
+
 void stream_group_state(struct stream_group *g, uint64_t index, slice snapshot)
 {
+    drop_blocked_entries(g, index);
     if (!committed_add_state(&g->log, index, snapshot))
         group_stop(g, STREAM_GROUP_BROKEN, "out of memory for a snapshot");
     g->sink.wake(g->sink.ctx);
@@ -435,7 +454,8 @@ static bool is_held(const struct stream_group *g)
 static bool awaits_disk(struct stream_group *g, const struct committed *c)
 {
     struct raft_entry e;
-    return !c->is_state && committed_entry(c, &e) && !stream_keeps_up(g->stream, e.data.len);
+    return !c->is_state && committed_entry(c, &e) &&
+           (lacks_space_for(g, &e) || !stream_keeps_up(g->stream, e.data.len));
 }
 
 static bool take_typed(struct stream_group *g, uint64_t index, const struct raft_entry *e, int64_t now)

@@ -30,6 +30,15 @@ void group_fetch(struct stream_group *g, uint64_t last, uint64_t min_applied, in
     catchup_fetch_begin(&g->fetch, &g->link, g->stream, g->self, last, min_applied, now);
 }
 
+void stream_group_postpone_fetch(struct stream_group *g, bool on, int64_t now)
+{
+    if (on != g->postpones_fetch && catchup_fetch_runs(&g->fetch)) {
+        catchup_fetch_restart(&g->fetch, now);
+        g->sink.wake(g->sink.ctx);
+    }
+    g->postpones_fetch = on;
+}
+
 void stream_group_abandon_catchup(struct stream_group *g, int64_t now)
 {
     uint64_t last = group_state(g).last;
@@ -137,7 +146,7 @@ bool group_peers_turn(struct stream_group *g, int64_t now)
     if (g->new_leader)
         catchup_fetch_restart(&g->fetch, now);
     g->new_leader = false;
-    if (catchup_fetch_runs(&g->fetch) && g->fetch.at <= now)
+    if (catchup_fetch_runs(&g->fetch) && !g->postpones_fetch && g->fetch.at <= now)
         catchup_fetch_turn(&g->fetch, slice_str(g->sync), now);
     for (struct feed **at = &g->feeds; *at != NULL;) {
         more = false;
@@ -152,7 +161,7 @@ bool group_peers_turn(struct stream_group *g, int64_t now)
 
 int64_t group_peers_deadline(const struct stream_group *g)
 {
-    int64_t at = g->fetch.at;
+    int64_t at = g->postpones_fetch ? STORE_TIME_NONE : g->fetch.at;
     for (const struct feed *f = g->feeds; f != NULL; f = f->next) {
         int64_t then = catchup_feed_deadline(f->engine);
         at = at == STORE_TIME_NONE || then < at ? then : at;

@@ -67,6 +67,7 @@ struct stream_group {
     uint64_t purge_reaches; /* a purge without a filter moves the last sequence up to here */
     struct byte_buf purge;  /* the running purge's entry, for its reply */
     bool stopped;           /* group_stop was called: nothing more is applied */
+    bool spares_disk;       /* see stream_group_spare_disk */
     bool waits;             /* see stream_group_hold */
     uint64_t losses;        /* the last value of stream_losses that was handled */
 
@@ -100,7 +101,8 @@ struct stream_group {
     uint64_t pending_sync_mark; /* The store of a stream that was scaled up may have a sync interval. */
 
     struct catchup_fetch fetch;
-    bool serves_catchup; /* subscribed to the catch-up requests of other replicas */
+    bool postpones_fetch; /* see stream_group_postpone_fetch */
+    bool serves_catchup;  /* subscribed to the catch-up requests of other replicas */
     struct feed *feeds;
 };
 

@@ -11,6 +11,7 @@
 #define S             INT64_C(1000000000)
 #define STATE_ENTRIES 65536u
 #define STATE_BYTES   (8u << 20)
+#define SHORT_LOG     (128u << 10)
 #define STATE_EVERY   (120 * S)
 #define STATE_SPREAD  60 /* seconds more, so that not all replicas do it at once */
 #define STATE_RETRY   (15 * S)
@@ -112,6 +113,12 @@ void group_save_when_due(struct stream_group *g, int64_t now)
         g->snapshot_pending = false;
         g->sink.save_pending_snapshot(g->sink.ctx);
     }
+}
+
+void stream_group_compact_soon(struct stream_group *g, bool always)
+{
+    g->save_soon |=
+        always ? g->since_entries > 0 : g->since_bytes >= SHORT_LOG && g->since_bytes >= g->state_len;
 }
 
 void stream_group_save_at_shutdown(struct stream_group *g, int64_t now)

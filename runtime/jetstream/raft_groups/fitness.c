@@ -181,10 +181,9 @@ void js_fitness_receive(struct js_cluster *c, slice body)
 
 /* ---- the check ---- */
 
-static void check_disk(struct js_cluster *c)
+static void check_disk(struct js_cluster *c, struct js_disk_state disk)
 {
     struct js_fitness *f = &c->fitness;
-    const struct js_disk_state disk = c->options.disk_state(c->options.meta_ctx);
     bool hangs = disk.stalled_checks >= CHECKS_TO_BE_HUNG, hung = f->stalled_checks >= CHECKS_TO_BE_HUNG;
     if (hangs && !hung)
         log_wrn(c->options.log,
@@ -253,12 +252,14 @@ void js_fitness_check(struct js_cluster *c)
     if (c->options.review == NULL)
         return;
     expire_reports(c);
-    check_disk(c);
+    const struct js_disk_state disk = c->options.disk_state(c->options.meta_ctx);
+    check_disk(c, disk);
     bool troubled = c->api_loop->now < f->trouble_until || js_clocks_differ(c), starts = !has_compared(c);
     struct js_report *r = list_lags(c);
     if (r == NULL)
         return;
-    r->flags |= (troubled ? REPORT_TROUBLE : 0) | (starts ? REPORT_ALL_LAG : 0);
+    r->flags |= (troubled ? REPORT_TROUBLE : 0) | (starts ? REPORT_ALL_LAG : 0) |
+                (disk.is_at_limit ? REPORT_AT_LIMIT : 0);
     js_balance_write(c, r);
     bool empty = is_empty(r);
     if (empty && !f->has_reported) {

@@ -1,8 +1,8 @@
 /* fitness.h: whether a server can serve. Elections, handovers and placement all ask this one question.
  *
  * A server *can serve* a stream if it is available (peers.h), its disk makes progress and has room, its clock
- * agrees with the others, and its replica of that stream is current. The answer is a preference and never a
- * veto: where no server qualifies, the callers choose as if all did.
+ * agrees with the others, and its replica of that stream is current and within the server's storage limit.
+ * The answer is a preference and never a veto: where no server qualifies, the callers choose as if all did.
  *
  * Each server judges itself once a second. While anything is wrong, it publishes a *report*, which the others
  * keep in their table of servers. A server without a report, such as a Go server, can serve.
@@ -31,10 +31,11 @@ struct js_disk_state {
     unsigned stalled_checks; /* in a row, at which a write waited and none had completed */
     unsigned failed_jobs;    /* since the start */
     bool is_full;
+    bool is_at_limit; /* max_file_store or max_memory_store; the replicas of that kind count as lagging */
 };
 
-/* The record of a replica that is not current. It is part of the replica, which zeroes it and sets `stream`.
- * Invariant: `link` is not NULL exactly while `since` is not 0. */
+/* The record of a replica that is not current, or has no room. It is part of the replica, which zeroes it and
+ * sets `stream`. Invariant: `link` is not NULL exactly while `since` is not 0. */
 struct js_lag {
     uint64_t stream;
     int64_t since;               /* monotonic; 0: the replica is current */

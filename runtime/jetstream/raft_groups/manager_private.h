@@ -164,6 +164,7 @@ enum {
     REPORT_TROUBLE = 1,  /* The disk was slow, full or failing a moment ago, or the clock is wrong. */
     REPORT_ALL_LAG = 2,  /* Every replica counts as lagging. */
     REPORT_BALANCES = 4, /* The server has `balance_leaders`, and the fields below `flags` are valid. */
+    REPORT_AT_LIMIT = 8, /* It has reached a storage limit. This only makes it review its idle groups. */
 };
 
 /* What a server has said about itself. It is immutable once it is in the table of servers. */

@@ -228,6 +228,16 @@ static void a_consumer_leaves_a_replica_that_catches_up(void)
     close_after_catch_up();
 }
 
+static void a_step_down_passes_over_a_replica_that_catches_up(void)
+{
+    open_with_catch_up();
+    NEED(rig_expect(r, 0, "$JS.API.STREAM.LEADER.STEPDOWN.S", "{\"placement\":{\"preferred\":\"s3\"}}",
+                    "\"success\":true"));
+    rig_run(r, 500 * RIG_MS);
+    CU_ASSERT_TRUE(is_healthy_one(stream_leader()));
+    close_after_catch_up();
+}
+
 /* The sick server's disk was slow a moment ago. It would keep a lead that it won. */
 static void an_able_member_wins_the_election(void)
 {
@@ -268,6 +278,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_purge_frees_three_full_disks),
     UNIT_TEST(consumers_avoid_a_replica_that_catches_up),
     UNIT_TEST(a_consumer_leaves_a_replica_that_catches_up),
+    UNIT_TEST(a_step_down_passes_over_a_replica_that_catches_up),
     UNIT_TEST(an_able_member_wins_the_election),
     UNIT_TEST(streams_are_spread_when_the_room_is_about_equal),
 };

@@ -174,6 +174,61 @@ static void replicas_on_empty_volumes_do_not_begin_again(void)
     }
 }
 
+static bool begins_again(unsigned server, const char *stream, const char *wanted)
+{
+    return rig_expect(rig, server, text_of("$JS.API.STREAM.BEGIN_AGAIN.%s", stream), "", wanted);
+}
+
+/* Odd seeds have one replica and even ones two, which all lose their volume. */
+static void a_request_lets_a_stream_begin_again(void)
+{
+    for (unsigned seed = 1; seed <= 4; seed++) {
+        unsigned hosts[RIG_SERVERS_MAX] = {0}, replicas = 2 - seed % 2;
+        (void)open_cluster(seed, replicas);
+        CU_ASSERT_FATAL(rig_replicas(rig, 0, hosts) == replicas && rig_add_durable(rig, "C", replicas));
+        unsigned asked = seed > 2 ? hosts[0] : hosts[2];
+        CU_ASSERT(begins_again(asked, "S", "does not wait") && begins_again(asked, "NONE", "10059"));
+        for (unsigned i = 0; i < replicas; i++) {
+            stop(hosts[i], hosts[i]);
+            swap(hosts[i], hosts[i]);
+        }
+        for (unsigned i = 0; i < replicas; i++)
+            CU_ASSERT_FATAL(operator_start(&op, hosts[i], NULL));
+        rig_run(rig, 40 * RIG_SECOND);
+        CU_ASSERT_PTR_NULL(strstr(rig_request(rig, asked, false, "s.x", "lost", RIG_SECOND), "\"seq\":1"));
+        CU_ASSERT(begins_again(asked, "S", "\"success\":true") &&
+                  begins_again(asked, "S", "\"success\":true"));
+        CU_ASSERT(rig_await(rig, asked, "s.x", "next", "\"seq\":1"));
+        CU_ASSERT(rig_await(rig, asked, "$JS.API.CONSUMER.INFO.S.C", "", "\"num_pending\":1"));
+        rig_run(rig, 3 * RIG_SECOND);
+        stop(0, 2);
+        start(0, 2);
+        CU_ASSERT(rig_await(rig, asked, "s.x", "last", "\"seq\":2") &&
+                  begins_again(asked, "S", "does not wait"));
+        rig_close(rig);
+    }
+}
+
+static void beginning_again_spares_the_other_streams(void)
+{
+    unsigned host = open_cluster(1, 1), neighbour = 0;
+    do {
+        neighbour++;
+        CU_ASSERT_FATAL(neighbour < 10 && rig_await(rig, 0, text_of("$JS.API.STREAM.CREATE.T%u", neighbour),
+                                                    text_of("{\"name\":\"T%u\"}", neighbour), "\"state\""));
+    } while (strstr(rig->reply, text_of("\"leader\":\"s%u\"", host + 1)) == NULL);
+    remount(host);
+    CU_ASSERT(begins_again(0, "S", "\"success\":true") && rig_await(rig, 0, "s.x", "next", "\"seq\":1"));
+    CU_ASSERT(
+        rig_expect(rig, 0, text_of("$JS.API.STREAM.INFO.T%u", neighbour), "", "midge cluster begin-again"));
+    /* The first volume is now the outdated one, and its message is still there. */
+    rig_run(rig, 3 * RIG_SECOND);
+    remount(host);
+    CU_ASSERT(rig_await(rig, 0, "$JS.API.STREAM.INFO.S", "", "newest copy"));
+    CU_ASSERT(begins_again(0, "S", "\"success\":true") && rig_await(rig, 0, "s.x", "next", "\"seq\":2"));
+    rig_close(rig);
+}
+
 static void wipe(unsigned server)
 {
     rig_kill(rig, server);
@@ -703,6 +758,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_delete_on_another_volume_keeps_the_real_files),
     UNIT_TEST(an_empty_volume_acknowledges_nothing_for_an_only_copy),
     UNIT_TEST(replicas_on_empty_volumes_do_not_begin_again),
+    UNIT_TEST(a_request_lets_a_stream_begin_again),
+    UNIT_TEST(beginning_again_spares_the_other_streams),
     UNIT_TEST(a_member_that_never_had_a_copy_does_not_begin_again),
     UNIT_TEST(a_stream_that_grows_from_two_waits_for_its_third_replica),
     UNIT_TEST(a_stream_whose_directory_was_deleted_does_not_begin_again),

@@ -17,6 +17,7 @@ static const struct {
 } undrawn[] = {
     {"request ACCOUNT.PURGE.*", "It deletes every stream, which leaves nothing to compare."},
     {"request META.RESCUE", "It needs a lost quorum, after which the guarantees do not hold."},
+    {"request STREAM.BEGIN_AGAIN.*", "It gives up the data of a lost volume."},
     {"request SERVER.REMOVE", "It gives up the server's data, and bars the server for five minutes."},
     {"field * midge_keep_copies", "It belongs to SERVER.REMOVE."},
     {"field * peer_id", "It is another spelling of the member peer."},

@@ -20,6 +20,7 @@
 #include "jetstream/node/clustered/clustered_system.h"
 #include "jetstream/node/clustered/clustered_usage.h"
 #include "jetstream/node/control/control.h"
+#include "jetstream/node/hosted/hosted.h"
 #include "jetstream/raft_groups/balance.h"
 #include "store/room.h"
 
@@ -89,9 +90,11 @@ static void follow_time(struct net_loop *l, void *clustered)
 
 static struct js_disk_state disk_state(void *clustered)
 {
-    struct js_writer *w = &((struct js_clustered *)clustered)->node->writer;
+    struct js_node *n = ((struct js_clustered *)clustered)->node;
+    struct js_writer *w = &n->writer;
     return (struct js_disk_state){js_writer_check_progress(w), storage_failed_jobs(w->storage),
-                                  storage_is_full(w->storage)};
+                                  storage_is_full(w->storage),
+                                  js_quota_is_reached(n, STORE_FILE) || js_quota_is_reached(n, STORE_MEMORY)};
 }
 
 static void review(struct net_loop *l, void *clustered)
@@ -225,7 +228,7 @@ void js_clustered_free(struct js_node *n)
     js_stored_free(c);
     js_adopt_free(c);
     announcements_free(&c->announcements);
-    announcements_free(&c->holder->away);
+    js_holder_free(c);
     buf_free(&c->deleted->tombstones.kept);
     free(c->marks);
     free(c);

@@ -25,7 +25,7 @@
  *   clustered_handover.c  a change of leader        clustered_leaving.c    a server that leaves
  *   clustered_holder.c    copies on other volumes   clustered_sweep.c      retention after a start
  *   copy_verdict.c        what becomes of a copy    copy_evidence.c        the input of that verdict
- *   clustered_reply.c     replies to clients
+ *   clustered_reply.c     replies to clients        clustered_begin.c      giving up a lost volume
  *
  * Owner thread: the API loop, unless a comment names another. */
 #ifndef JETSTREAM_NODE_CLUSTERED_H

@@ -5,6 +5,7 @@
 #include "jetstream/node/clustered/clustered_adopt.h"
 #include "jetstream/node/clustered/clustered_api.h"
 #include "jetstream/node/clustered/clustered_backup.h"
+#include "jetstream/node/clustered/clustered_begin.h"
 #include "jetstream/node/clustered/clustered_converge.h"
 #include "jetstream/node/clustered/clustered_deferred.h"
 #include "jetstream/node/clustered/clustered_deleted.h"
@@ -76,6 +77,7 @@ static bool decide(struct js_clustered *c, const struct js_task *t, const struct
     case JS_CONSUMER_UNPIN:
     case JS_CONSUMER_REFUSE:
     case JS_ACCOUNT_PURGE:
+    case JS_BEGIN_AGAIN:
     case JS_STEP_DOWN:
     case JS_SERVER_REMOVE:
         break;
@@ -181,6 +183,13 @@ static void step_down(struct js_clustered *c, struct js_task *t)
     answer(c, t, &(struct js_task_result){.failure = ok ? NULL : &why});
 }
 
+static void begin_again(struct js_clustered *c, struct js_task *t)
+{
+    struct js_failure why = {0};
+    bool ok = js_clustered_begin_again(c, t->account, t->stream, &why);
+    answer(c, t, &(struct js_task_result){.failure = ok ? NULL : &why});
+}
+
 /* Is it here? Else its server is asked, for lists; these also ask who leads it among several. */
 static bool is_here(struct js_clustered *c, const struct js_task *t, bool *lingers)
 {
@@ -245,6 +254,9 @@ void js_clustered_task(void *node, struct js_task *t)
             run_or_query(c, t);
         else
             step_down(c, t);
+        return;
+    case JS_BEGIN_AGAIN:
+        begin_again(c, t);
         return;
     case JS_SERVER_REMOVE:
         js_clustered_remove_server(c, t);

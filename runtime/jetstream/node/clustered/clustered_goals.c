@@ -75,10 +75,12 @@ static bool has_valid_peers(const struct asset_group *g)
     return true;
 }
 
-static struct raft_assignment describe_assignment(const struct js_clustered *c, const struct asset_group *g)
+static struct raft_assignment describe_assignment(const struct js_clustered *c,
+                                                  const struct stream_assignment *s,
+                                                  const struct asset_group *g)
 {
     struct raft_assignment a = {.incomplete = js_stored_was_for_other_volume(c),
-                                .may_begin_again = c->is_loss_confirmed};
+                                .may_begin_again = js_holder_accepts_loss(c, s)};
     /* A server that is only a target does not run the group yet, so it has no entries and cannot vote. */
     for (size_t i = 0, n = 0; i < g->peers.count && n < RAFT_ASSIGNED_MAX; i++) {
         if (g->peers.items[i].len == sizeof(raft_id))
@@ -138,7 +140,7 @@ static struct replica_config *describe_replica(const struct js_clustered *c, str
     bool is_first = is_new && fresh && (restores || g->store == STORE_MEMORY || !may_have_led(c, m));
     goal->replica = replica;
     *replica = (struct replica_config){.meta_index = c->staging ? 0 : c->applied,
-                                       .assignment = describe_assignment(c, g)};
+                                       .assignment = describe_assignment(c, m->stream, g)};
     goal->founds = sole || (g->scale_up && !g->has_desired && slice_eq(g->preferred, self));
     replica->group = (struct js_group_config){
         .name = arena_copy(goal->own.arena, g->name),
@@ -187,7 +189,8 @@ static bool describe_stream(const struct js_clustered *c, struct js_goal *g, con
         r->awaits_consumers = !fresh && s->config.retention != RETENTION_LIMITS;
         r->awaits_copy = js_holder_awaits_copy(c, s, r->group.fresh);
         g->founds = g->founds && !js_holder_has_left_group(c, s); /* A backup's receiver founds it once. */
-        if (g->founds && js_stored_has_mark(c, s, MARK_AWAY)) /* It may begin again; see raft/rollback.c. */
+        /* It may begin again; see raft/rollback.c. */
+        if (g->founds && js_stored_find_mark(c, s, MARK_AWAY) != COPY_NO)
             r->group.preferred = false;
         const struct copy_evidence evidence = js_copy_of_assignment(c, m->account, s);
         r->unrestored = copy_lacks_backup(&evidence);

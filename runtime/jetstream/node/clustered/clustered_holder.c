@@ -36,6 +36,34 @@ int js_holder_open(struct js_clustered *c)
     return files_trouble(rc) ? files_errno(rc) : 0;
 }
 
+void js_holder_free(struct js_clustered *c)
+{
+    struct names *given_up = &c->holder->given_up;
+    for (size_t i = 0; i < given_up->count; i++)
+        free(given_up->items[i].value);
+    free(given_up->items);
+    announcements_free(&c->holder->away);
+}
+
+/* The group's name tells the stream from a later one of its name. */
+bool js_holder_accepts_loss(const struct js_clustered *c, const struct stream_assignment *s)
+{
+    return c->is_loss_confirmed || names_get(&c->holder->given_up, s->group.name) != NULL;
+}
+
+bool js_holder_confirm_loss(struct js_clustered *c, const struct stream_assignment *s)
+{
+    slice group = s->group.name;
+    if (js_holder_accepts_loss(c, s))
+        return true;
+    char *name = malloc(group.len + 1);
+    if (name != NULL && names_put(&c->holder->given_up,
+                                  slice_make(memcpy(name, slice_ptr(group), group.len), group.len), name))
+        return true;
+    free(name);
+    return false;
+}
+
 static bool save_id(const struct js_clustered *c)
 {
     char path[DISK_PATH_MAX], line[OWNER_ID_LINE];
@@ -49,6 +77,11 @@ static bool has_only_copy(const struct js_clustered *c, const struct stream_assi
 {
     return s->config.storage == STORE_FILE &&
            (group_has_log(&s->group) ? group_founder : asset_group_has)(&s->group, slice_str(c->self));
+}
+
+static bool may_be_away(const struct js_clustered *c, const struct stream_assignment *s)
+{
+    return js_stored_find_mark(c, s, MARK_AWAY) != COPY_NO;
 }
 
 static bool is_named(const struct js_clustered *c, const struct stream_assignment *s)
@@ -70,7 +103,7 @@ enum copy_holder js_holder_of(const struct js_clustered *c, const struct stream_
 bool js_holder_awaits_copy(const struct js_clustered *c, const struct stream_assignment *s, bool is_new)
 {
     bool has_moved = slice_eq_str(s->group.holder, "*") && !has_only_copy(c, s);
-    return (has_moved || (!is_new && js_stored_has_mark(c, s, MARK_AWAY))) && !c->is_loss_confirmed;
+    return (has_moved || (!is_new && may_be_away(c, s))) && !js_holder_accepts_loss(c, s);
 }
 
 /* ---- reports ---- */
@@ -79,7 +112,7 @@ static bool needs_claim(const struct js_clustered *c, const struct stream_assign
 {
     return !group_has_log(&s->group) && strlen(c->holder->id) == GROUP_HOLDER_LEN &&
            !slice_eq_str(s->group.holder, c->holder->id) &&
-           (is_named(c, s) || (c->is_loss_confirmed && js_stored_has_mark(c, s, MARK_AWAY)));
+           (is_named(c, s) || (js_holder_accepts_loss(c, s) && may_be_away(c, s)));
 }
 
 static void claim(struct js_clustered *c, const struct asset_stream *s)
@@ -117,7 +150,8 @@ void js_holder_report(void *clustered)
         }
     }
     bool any_away = away.len > sizeof c->self;
-    bool may_have_announced = c->is_loss_confirmed || js_cluster_had_other_volume(c->node->cluster);
+    bool may_have_announced = c->is_loss_confirmed || c->holder->given_up.count > 0 ||
+                              js_cluster_had_other_volume(c->node->cluster);
     if (!unreported && !away.failed && (any_away || may_have_announced))
         js_clustered_publish(c, SLICE_LIT("$SYS.JSC." AWAY), SLICE_EMPTY, buf_view(&away));
     if (unreported || claims || any_away || away.failed)
@@ -155,7 +189,7 @@ static bool has_given_it_up(const struct js_clustered *c, const struct meta_chan
 
 static void mark(const struct js_clustered *c, const struct stream_assignment *s, enum stream_mark kind)
 {
-    if (js_stored_has_mark(c, s, kind))
+    if (js_stored_find_mark(c, s, kind) == COPY_YES)
         return;
     js_stored_set_mark(c, s, kind, true);
     js_stored_sync_marks(c);
@@ -169,12 +203,12 @@ void js_holder_note(struct js_clustered *c, const struct meta_change *m)
         mark(c, m->stream, MARK_AWAY);
     if (!has_only_copy(c, m->stream))
         return;
-    if (c->is_loss_confirmed)
+    if (js_holder_accepts_loss(c, m->stream))
         js_stored_set_mark(c, m->stream, MARK_PARTIAL, false);
     else if (has_skipped_its_fetch(c, m))
         mark(c, m->stream, MARK_PARTIAL);
     if (js_stored_is_current(c) && c->holder->timer.slot == 0 &&
-        (is_named(c, m->stream) || js_stored_has_mark(c, m->stream, MARK_AWAY)))
+        (is_named(c, m->stream) || may_be_away(c, m->stream)))
         js_node_arm(c->node, &c->holder->timer, SOON, js_holder_report, c);
 }
 
@@ -184,7 +218,7 @@ void js_holder_note_open(const struct js_clustered *c, slice account, slice stre
     char dir[DISK_PATH_MAX], path[DISK_PATH_MAX];
     const struct asset_stream *s = meta_engine_stream(c->table, account, stream);
     if (s != NULL && s->now != NULL && js_time_ns(s->now->created) == created && has_only_copy(c, s->now) &&
-        !js_stored_has_mark(c, s->now, MARK_HELD) &&
+        js_stored_find_mark(c, s->now, MARK_HELD) != COPY_YES &&
         root_asset_path(&c->node->root, &(struct asset_name){.account = account, .stream = stream}, dir) &&
         files_path(path, dir, "meta.inf") && root_has(&c->node->root, path))
         js_stored_set_mark(c, s->now, MARK_HELD, true);

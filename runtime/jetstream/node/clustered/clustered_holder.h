@@ -14,11 +14,18 @@
 struct clustered_holder {
     char id[GROUP_HOLDER_LEN + 1]; /* this server and its volume, as in asset_group.holder */
     struct announcements away;
+    struct names given_up;  /* the groups of js_holder_confirm_loss; each value is the allocated name */
     struct net_timer timer; /* is armed only after the table has been current */
 };
 
 /* Reads this server's ID as a holder. Call it before the meta group starts. Returns 0 or -errno. */
 int js_holder_open(struct js_clustered *);
+/* [after the loops have ended] */
+void js_holder_free(struct js_clustered *);
+/* Confirms the loss of the stream's data until the process ends. Returns false on allocation failure. */
+bool js_holder_confirm_loss(struct js_clustered *, const struct stream_assignment *);
+/* Returns whether that call or `empty-volume=` has confirmed the loss. */
+bool js_holder_accepts_loss(const struct js_clustered *, const struct stream_assignment *);
 /* Returns where the assignment says that the only copy is, whether or not its loss is confirmed. */
 enum copy_holder js_holder_of(const struct js_clustered *, const struct stream_assignment *);
 /* Call it for every change of the table. */

@@ -52,12 +52,15 @@ static void settle(struct js_account *a, slice none, const struct js_args *strea
     if (s == NULL || js_time_ns(s->now->created) != stream->number ||
         js_restore_is_running(c->node, s->account, s->name))
         return;
-    if (awaits_any(c, s->now) || !js_stored_has_mark(c, s->now, MARK_CONSUMERS))
+    enum copy_fact marked = js_stored_find_mark(c, s->now, MARK_CONSUMERS);
+    if (awaits_any(c, s->now) || marked == COPY_NO)
         return;
-    js_stored_set_mark(c, s->now, MARK_RESTORED, true);
-    js_stored_set_mark(c, s->now, MARK_CONSUMERS, false);
-    js_stored_sync_marks(c);
-    if (!js_stored_has_mark(c, s->now, MARK_CONSUMERS))
+    if (marked == COPY_YES) {
+        js_stored_set_mark(c, s->now, MARK_RESTORED, true);
+        js_stored_set_mark(c, s->now, MARK_CONSUMERS, false);
+        js_stored_sync_marks(c);
+    }
+    if (js_stored_find_mark(c, s->now, MARK_CONSUMERS) == COPY_NO)
         js_clustered_name_freed(a, s->name, STORE_TIME_NONE);
     else
         js_stored_review_later(c);

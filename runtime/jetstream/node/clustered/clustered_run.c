@@ -179,8 +179,9 @@ static bool run_asset(struct js_clustered *c, const struct meta_change *m, bool 
             return false;
         stay_offline(c, m, v);
         return true;
-    case COPY_IGNORE: /* A consumer's goal deletes its files, and a client needs its reply. */
-        return js_clustered_want_removal(c, m, JS_REMOVAL_REQUESTED, again);
+    case COPY_IGNORE: /* A client needs its reply. The goal finds no stream, and its reason deletes nothing.
+                       */
+        return js_clustered_want_removal(c, m, JS_REMOVAL_UNASSIGNED, again);
     case COPY_SET_ASIDE:
     case COPY_DELETE:
         break;
@@ -189,8 +190,8 @@ static bool run_asset(struct js_clustered *c, const struct meta_change *m, bool 
         give_up_restore(c, m);
         return true;
     }
-    return of_stream ? js_clustered_want_removal(c, m, v.removal, again)
-                     : replace_consumer(c, m, v.removal, again);
+    return of_stream || !runs ? js_clustered_want_removal(c, m, v.removal, again)
+                              : replace_consumer(c, m, v.removal, again);
 }
 
 /* An asset without a Raft log cannot hand its data over, so it does not linger. */
@@ -348,6 +349,11 @@ void js_clustered_run_missing_consumers(struct js_clustered *c)
                 js_clustered_lost_goal(c);
         }
     }
+}
+
+void js_clustered_run_again(struct js_clustered *c, const struct asset_stream *s)
+{
+    run_with_consumers(c, s, true);
 }
 
 void js_clustered_run_all_again(struct js_clustered *c)

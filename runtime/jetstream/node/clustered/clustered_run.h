@@ -18,7 +18,9 @@ void js_clustered_rebuild_view(struct js_clustered *, const struct meta_engine *
 void js_clustered_run(void *clustered, const struct meta_change *);
 /* Acts on the current assignments of a stream and its consumers, as if they were new. */
 void js_clustered_run_with_consumers(struct js_clustered *, const struct asset_stream *);
-/* Posts the goals of all this server's assets again, as after a restart. */
+/* These post the goals of a stream and its consumers, or of all this server's assets, again, as after a
+ * restart. */
+void js_clustered_run_again(struct js_clustered *, const struct asset_stream *);
 void js_clustered_run_all_again(struct js_clustered *);
 /* Does the same only for the hosted streams that have a Raft group. */
 void js_clustered_run_replicas_again(struct js_clustered *);

@@ -28,10 +28,13 @@ struct clustered_stored {
 
 /* ---- marks ---- */
 
-bool js_stored_has_mark(const struct js_clustered *c, const struct stream_assignment *s,
-                        enum stream_mark kind)
+enum copy_fact js_stored_find_mark(const struct js_clustered *c, const struct stream_assignment *s,
+                                   enum stream_mark kind)
 {
-    return stream_mark_exists(c->node->stream_marks, kind, s->config.name, js_time_ns(s->created));
+    unsigned marks;
+    if (!stream_marks_read(c->node->stream_marks, s->config.name, js_time_ns(s->created), &marks))
+        return COPY_UNKNOWN;
+    return (marks & MARK_BIT(kind)) != 0 ? COPY_YES : COPY_NO;
 }
 
 static void save_marks(void *clustered);
@@ -109,8 +112,12 @@ static void review_consumers(struct js_clustered *c, struct js_account *a, const
     struct found_consumer *all = stored_read_consumers(js_stored(a), s->name);
     for (const struct found_consumer *f = all; f != NULL; f = f->next) {
         const struct asset_name name = {s->account, s->name, f->name};
-        if (!f->config.direct && meta_engine_consumer(s, f->name) == NULL && !js_adopt_is_listed(c, &name))
-            js_remove(c->node, &(struct js_removal){.why = JS_REMOVAL_UNASSIGNED, .name = name});
+        if (f->config.direct || meta_engine_consumer(s, f->name) != NULL)
+            continue;
+        const struct copy_evidence e = js_copy_of_stray_consumer(c, &name);
+        const struct copy_verdict v = copy_judge(&e);
+        if (v.reason == COPY_OBSOLETE)
+            js_remove(c->node, &(struct js_removal){.why = v.removal, .name = name});
     }
     stored_free_consumers(all);
 }
@@ -200,16 +207,24 @@ static bool review_found(void *ctx, slice account, slice stream)
     return true;
 }
 
-static void review_all(struct js_clustered *c)
+static void review_unnamed_logs(struct js_clustered *c)
 {
     struct clustered_stored *d = c->stored;
+    const struct copy_evidence e = js_copy_of_stray_log(c);
+    const struct copy_verdict v = copy_judge(&e);
+    if (v.reason != COPY_OBSOLETE)
+        return;
     for (size_t i = 0; i < d->unnamed.count; i++)
-        js_remove(c->node,
-                  &(struct js_removal){.why = JS_REMOVAL_LEFT_GROUP, .group = d->unnamed.items[i].name});
+        js_remove(c->node, &(struct js_removal){.why = v.removal, .group = d->unnamed.items[i].name});
     free(d->unnamed.items);
     d->unnamed = (struct names){0};
     files_free_list(&d->groups);
     d->groups = (struct files_list){0};
+}
+
+static void review_all(struct js_clustered *c)
+{
+    review_unnamed_logs(c);
     enum store_rc rc = root_each(&c->node->root, "streams", review_found, c);
     if (rc != STORE_OK)
         log_err(c->node->options.log, "JetStream could not read the directory \"%s\": %s", c->node->dir,

@@ -9,8 +9,8 @@
 #ifndef JETSTREAM_NODE_CLUSTERED_STORED_H
 #define JETSTREAM_NODE_CLUSTERED_STORED_H
 
-#include "jetstream/directory/stream_mark.h"
 #include "jetstream/node/clustered/clustered.h"
+#include "jetstream/node/clustered/copy_verdict.h"
 
 /* Notes the Raft groups on the disk. Call it before the meta group starts. Returns false on allocation
  * failure. */
@@ -27,8 +27,10 @@ void js_stored_wake(struct js_clustered *);
 bool js_stored_is_current(const struct js_clustered *);
 /* Returns whether the assignments that waited for that moment have got their goals too. */
 bool js_stored_is_reviewed(const struct js_clustered *);
-/* Returns whether this server has that mark of the stream. */
-bool js_stored_has_mark(const struct js_clustered *, const struct stream_assignment *, enum stream_mark);
+/* Returns whether this server has that mark of the stream. That is unknown if a mark had no memory and the
+ * disk fails too, so each caller says which side is safe. */
+enum copy_fact js_stored_find_mark(const struct js_clustered *, const struct stream_assignment *,
+                                   enum stream_mark);
 /* These set or remove a mark, and make the marks durable. After a failure the mark counts, and a timer saves
  * it. */
 void js_stored_set_mark(const struct js_clustered *, const struct stream_assignment *, enum stream_mark,

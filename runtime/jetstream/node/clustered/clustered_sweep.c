@@ -70,8 +70,8 @@ static bool knows_all_consumers(const struct js_clustered *c, const struct asset
     struct js_account *a = js_account_find(c->node, s->account);
     return a != NULL && js_stored_is_current(c) && !c->staging && !c->failed && c->rebuilt == NULL &&
            js_adopt_is_complete(c) && !js_restore_is_running(c->node, s->account, s->name) &&
-           !js_stored_has_mark(c, s->now, MARK_CONSUMERS) && !may_have_consumer_aside(&c->node->root, s) &&
-           !may_have_unassigned_consumer(js_stored(a), s);
+           js_stored_find_mark(c, s->now, MARK_CONSUMERS) == COPY_NO &&
+           !may_have_consumer_aside(&c->node->root, s) && !may_have_unassigned_consumer(js_stored(a), s);
 }
 
 void js_clustered_sweep(const struct js_clustered *c, const struct asset_stream *s)

@@ -100,7 +100,7 @@ static void add_assignment(const struct js_clustered *c, const struct stream_ass
         stream_marks_read(c->node->stream_marks, s->config.name, js_time_ns(s->created), &e->marks);
     e->is_replicated = group_has_log(&s->group);
     e->founds_group = s->group.store != STORE_MEMORY && group_founder(&s->group, slice_str(c->self));
-    e->holder = c->is_loss_confirmed ? COPY_SHARED : js_holder_of(c, s);
+    e->holder = js_holder_accepts_loss(c, s) ? COPY_SHARED : js_holder_of(c, s);
     e->backup = backup_of(c, s, false);
 }
 
@@ -297,6 +297,22 @@ struct copy_evidence js_copy_of_directory(const struct js_clustered *c, struct s
     if (e.assignment == COPY_HERE)
         e.has_directory = js_copy_find_directory(c, name->account, name->stream);
     return e;
+}
+
+struct copy_evidence js_copy_of_stray_consumer(const struct js_clustered *c, const struct asset_name *name)
+{
+    struct copy_evidence e = describe_server(c, name->account, name->stream);
+    e.stray = COPY_STRAY_CONSUMER;
+    e.consumer.is_listed = js_adopt_is_listed(c, name);
+    return e;
+}
+
+/* A change that is not reported yet may still name the log. */
+struct copy_evidence js_copy_of_stray_log(const struct js_clustered *c)
+{
+    bool is_reported = c->settled && !c->staging && !c->failed;
+    return (struct copy_evidence){.table.is_current = js_stored_is_current(c) && is_reported,
+                                  .stray = COPY_STRAY_LOG};
 }
 
 /* ---- reports ---- */

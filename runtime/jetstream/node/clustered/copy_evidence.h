@@ -32,6 +32,10 @@ struct stored_copy {
 /* Compares the directory with what the table has under its name. */
 struct copy_evidence js_copy_of_directory(const struct js_clustered *, struct stored_copy *);
 
+/* These describe a stored consumer that the table lacks, and a Raft log that no assignment has named. */
+struct copy_evidence js_copy_of_stray_consumer(const struct js_clustered *, const struct asset_name *);
+struct copy_evidence js_copy_of_stray_log(const struct js_clustered *);
+
 /* Returns the verdict on an assigned stream that does not serve here, for the health check and the API. */
 struct copy_verdict js_copy_status(const struct js_clustered *, slice account,
                                    const struct stream_assignment *);

@@ -155,17 +155,30 @@ static struct copy_verdict judge_consumer(const struct copy_evidence *e)
     /* A new consumer runs and fails instead, which takes its creation back. */
     if (!is_open && !e->consumer.is_new && judge_volume(e).action == COPY_OFFLINE)
         return judge_volume(e);
-    if (!is_assigned || e->consumer.stored == COPY_SAME_OR_UNKNOWN)
-        return is_assigned ? run : ignore;
+    if (!is_assigned)
+        return is_open ? obsolete(JS_REMOVAL_REQUESTED) : ignore;
+    if (e->consumer.stored == COPY_SAME_OR_UNKNOWN)
+        return run;
     /* Within one stream, a name is only assigned again after a delete. */
     bool was_deleted = !e->consumer.is_listed && (e->consumer.stored == COPY_OLDER || e->table.is_current);
     return obsolete(was_deleted ? JS_REMOVAL_REQUESTED : JS_REMOVAL_NAME_TAKEN);
+}
+
+static struct copy_verdict judge_stray(const struct copy_evidence *e)
+{
+    if (!e->table.is_current)
+        return wait_for(COPY_AWAITS_TABLE);
+    if (e->stray == COPY_STRAY_LOG)
+        return obsolete(JS_REMOVAL_LEFT_GROUP);
+    return e->consumer.is_listed ? wait_for(COPY_AWAITS_ADOPTION) : obsolete(JS_REMOVAL_UNASSIGNED);
 }
 
 struct copy_verdict copy_judge(const struct copy_evidence *e)
 {
     assert(e->state != COPY_STORED || e->has_directory == COPY_YES);
     assert(e->knows_marks || e->marks == 0);
+    if (e->stray != COPY_NO_STRAY)
+        return judge_stray(e);
     if (e->consumer.is_judged)
         return judge_consumer(e);
     return e->state == COPY_OPEN ? judge_open(e) : judge_closed(e);
@@ -193,7 +206,8 @@ const char *copy_explain(struct copy_verdict v, slice server, const char *volume
     if (is_missing || v.reason == COPY_OUTDATED)
         snprintf(text, COPY_TEXT_MAX,
                  "its %s copy is on another volume or snapshot of server %.*s%s. Mount that, delete the "
-                 "stream, or let it %s with jetstream { confirm_change: \"empty-volume=%s\" }",
+                 "stream, or let it %s with `midge cluster begin-again`, or at the next start with "
+                 "jetstream { confirm_change: \"empty-volume=%s\" }",
                  is_missing ? "only" : "newest", ROOT_TEXT(slice_first(server, 256)),
                  is_missing ? ", or was deleted" : "",
                  is_missing ? "begin again, empty," : "go on from this older one", volume);

@@ -26,6 +26,9 @@
  *   absent        its restore was interrupted, and it has one replica     delete
  *   any           the only or the newest copy is on another volume        offline
  *
+ * A consumer is deleted when a change of the table takes it from an open stream. One that is only found on
+ * the disk is set aside, and a Raft log that no assignment names is deleted, both once the table is current.
+ *
  * A stored stream is *listed* while it waits for adoption. The table is *current* once it has had all that a
  * leader has committed. Before that it may be older than the directories, so a stored stream waits instead of
  * being set aside. Unknown evidence never yields a delete.
@@ -67,7 +70,7 @@ enum copy_adoption {
 
 /* Where the assignment says that the stream's only copy is. */
 enum copy_holder {
-    COPY_SHARED, /* This server need not have a copy, or `empty-volume=` has confirmed its loss. */
+    COPY_SHARED, /* This server need not have a copy, or an operator has confirmed its loss. */
     COPY_HOLDER_UNRECORDED,
     COPY_HOLDER_THIS_SERVER, /* The stream came here with its data, and no volume is recorded yet. */
     COPY_HOLDER_THIS_VOLUME,
@@ -84,7 +87,11 @@ enum copy_backup {
 /* How the creation time in a consumer's directory compares with that of a new assignment. */
 enum copy_age { COPY_SAME_OR_UNKNOWN, COPY_OLDER, COPY_NEWER };
 
+/* Files that no assignment explains. Only `table` and `consumer.is_listed` are evidence about them. */
+enum copy_stray { COPY_NO_STRAY, COPY_STRAY_CONSUMER, COPY_STRAY_LOG };
+
 struct copy_evidence {
+    enum copy_stray stray;
     struct {
         bool is_current;
         bool is_rebuilt;        /* It comes from a quorum that was rolled back, and is being reported. */

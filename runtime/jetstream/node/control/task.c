@@ -221,6 +221,12 @@ static void delete_message(struct js_waiter *w)
 
 /* ---- who leads ---- */
 
+static bool hand_over(struct group_member *m, raft_id preferred)
+{
+    bool is_unfit = preferred != 0 && group_member_is_catching_up(m, preferred);
+    return handover_begin(&m->handover, is_unfit ? 0 : preferred);
+}
+
 static void step_down(struct js_waiter *w)
 {
     struct group_member *m = group_member_find(w->stream, w->task->consumer);
@@ -230,7 +236,7 @@ static void step_down(struct js_waiter *w)
     finish_as(w, m == NULL || m->group == NULL ||
                      (js_group_choose_successor(w->node->cluster, m->group, &w->task->step_down, &next,
                                                 &w->failure) &&
-                      (js_group_state(m->group).peers.count <= 1 || handover_begin(&m->handover, next))));
+                      (js_group_state(m->group).peers.count <= 1 || hand_over(m, next))));
 }
 
 /* ---- consumers ---- */
@@ -423,6 +429,7 @@ static void carry_out(struct js_waiter *w)
     case JS_ACCOUNT_PURGE:
     case JS_REPLACE_PEER:
     case JS_CANCEL_MOVE:
+    case JS_BEGIN_AGAIN:
     case JS_MOVE:
     case JS_SERVER_REMOVE:
         break;

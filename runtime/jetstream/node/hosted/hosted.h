@@ -68,6 +68,8 @@ struct stream_quota js_quota_of(struct hosted_stream *);
 /* Adds the size of the stream's store to the counters after it was opened (`on`), or subtracts it before it
  * is closed. */
 void js_quota_count(struct hosted_stream *, bool on);
+/* [any] Returns whether the server's streams of that kind have reached max_file_store or max_memory_store. */
+bool js_quota_is_reached(struct js_node *, enum store_kind);
 /* An extra replica, which exists only during a move, counts for its server and not for its account. */
 void js_quota_set_extra(struct hosted_stream *, bool extra);
 

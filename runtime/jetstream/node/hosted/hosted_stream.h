@@ -77,6 +77,7 @@ struct hosted_role {
     _Atomic uint64_t leader;    /* the peer that its replica follows */
     _Atomic int64_t leaderless; /* since when (monotonic) its group has no leader that can serve */
     atomic_bool hands_over;     /* Its replica's handover takes the requests, also after the step-down. */
+    atomic_bool awaits_copy;    /* as in its replica's struct group_member */
     /* Its next sequence while it is a current replica without damage or loss; otherwise 0. */
     _Atomic uint64_t whole_below;
     _Atomic int64_t whole_since; /* the time of its first message, or 0; written before `whole_below` */
@@ -101,6 +102,7 @@ struct hosted_quota {
     int64_t bytes; /* what it has added to the usage; 0 unless the stream is open or has a staged batch */
     unsigned tier; /* and in which tier */
     bool is_extra; /* see js_quota_set_extra */
+    bool replicas_at_limit; /* Its replica sets it while no quorum has room; see replica_rest.c. */
 };
 
 /* consumers/. Only an open stream has hosted consumers or replicas. A name that is in `prepared` is in

@@ -47,15 +47,40 @@ static bool has_few_records(const struct hosted_stream *h, int64_t bytes, int64_
     return h->quota.bytes + bytes < overdraft && strcmp(h->name, "$MQTT_sess") == 0;
 }
 
+static int64_t limit_of(struct js_node *n, bool memory)
+{
+    return atomic_load_explicit(memory ? &n->max_memory : &n->max_storage, memory_order_relaxed);
+}
+
+static int64_t usage_of(struct js_node *n, bool memory)
+{
+    return atomic_load_explicit(memory ? &n->memory : &n->storage, memory_order_relaxed);
+}
+
+/* The tier's cache gives way to messages. */
+static bool is_within(struct js_node *n, bool memory, int64_t used, int64_t limit)
+{
+    return limit < 0 || used < limit || (!memory && used - tier_service_cached(n->options.tier) < limit);
+}
+
+bool js_quota_is_reached(struct js_node *n, enum store_kind kind)
+{
+    bool memory = kind == STORE_MEMORY;
+    int64_t used = usage_of(n, memory);
+    return used > 0 && !is_within(n, memory, used, limit_of(n, memory));
+}
+
 static bool server_has_room(void *ctx, bool replaces)
 {
     struct hosted_stream *h = ctx;
     struct js_node *n = h->shard->node;
     bool memory = in_memory(h);
-    int64_t limit = atomic_load_explicit(memory ? &n->max_memory : &n->max_storage, memory_order_relaxed);
-    int64_t used = atomic_load_explicit(memory ? &n->memory : &n->storage, memory_order_relaxed);
+    int64_t limit = limit_of(n, memory), used = usage_of(n, memory);
+    /* MQTT's streams have their own rules for a full server, which let clients log in and make room. */
+    if (h->quota.replicas_at_limit && !replaces && !slice_starts(slice_str(h->name), SLICE_LIT("$MQTT_")))
+        return false;
     bool in_margin = replaces && memory_budget_pressure(n->options.env->memory) < MEMORY_EXHAUSTED;
-    if (limit < 0 || used < limit || (!memory && used - tier_service_cached(n->options.tier) < limit))
+    if (is_within(n, memory, used, limit))
         return (!memory || in_margin || fits_in_memory(h, 0)) && hosted_queues_admit(h);
     int64_t overdraft = mqtt_overdraft(h, limit, SERVER_OVERDRAFT);
     if (used - limit < overdraft || has_few_records(h, 0, overdraft))

@@ -53,11 +53,18 @@ static void update_assignment(const struct group_member *m)
     js_group_event(m->group, (struct raft_event){.type = RAFT_EV_ASSIGNMENT, .assignment = &a});
 }
 
+static void set_awaits_copy(struct group_member *m, bool on)
+{
+    m->awaits_copy = on;
+    if (m->consumer == NULL)
+        atomic_store(&m->stream->role.awaits_copy, on);
+}
+
 static void begin_wait_for_copy(struct group_member *m)
 {
     const struct group_member *of_stream = replica_member(m->stream);
-    m->awaits_copy = of_stream != NULL && of_stream->awaits_copy && (m == of_stream || !m->config.fresh) &&
-                     js_group_state(m->group).pindex == 0 && hosted_store_state(m->stream).msgs == 0;
+    set_awaits_copy(m, of_stream != NULL && of_stream->awaits_copy && (m == of_stream || !m->config.fresh) &&
+                           js_group_state(m->group).pindex == 0 && hosted_store_state(m->stream).msgs == 0);
     if (m->awaits_copy)
         update_observer(m);
     update_assignment(m);
@@ -66,7 +73,7 @@ static void begin_wait_for_copy(struct group_member *m)
 static void end_wait_for_copy(struct group_member *m)
 {
     bool waited = m->awaits_copy;
-    m->awaits_copy = false;
+    set_awaits_copy(m, false);
     if (waited && m->group != NULL)
         update_assignment(m);
     if (waited && m->group != NULL && !atomic_load(&m->node->lame_duck))
@@ -107,6 +114,8 @@ bool group_member_stays(struct group_member *m, const struct replica_config *wan
         m->awaits_copy = true;
         begin_wait_for_copy(m);
     }
+    if (wanted->assignment.may_begin_again)
+        end_wait_for_copy(m);
     if (!wanted->group.learner && m->group != NULL)
         js_group_event(m->group, (struct raft_event){.type = RAFT_EV_LEARNER});
     m->assigned = sum_of(wanted->group.peers, wanted->group.peer_count);
@@ -147,7 +156,9 @@ const char *group_member_health_error(const struct group_member *m, char text[JS
         snprintf(
             text, JS_HEALTH_TEXT,
             "group waits for a replica with its data, because this volume has none. If no volume has any, "
-            "delete the stream, or let it begin again with jetstream { confirm_change: \"empty-volume=%s\" }",
+            "delete the stream, or let it begin again with `midge cluster begin-again`, or at the next start "
+            "with "
+            "jetstream { confirm_change: \"empty-volume=%s\" }",
             m->node->volume.id);
         /* While a member has not replied, its name is the better advice, and replaces that text. */
         (void)js_group_health_error(m->node->cluster, m->group, text);
@@ -172,6 +183,20 @@ void group_member_check(const struct group_member *m, const struct group_lead *l
     assert(!s.leading || (s.role == RAFT_LEADER && s.leader == js_cluster_self(m->node->cluster)));
     /* A member that has failed is about to close, and no longer reports an election. */
     assert(lead->won == (s.leading ? s.term : 0) || raft_node_error(raft_group_node(m->group)) != 0);
+}
+
+bool group_member_is_catching_up(const struct group_member *m, raft_id id)
+{
+    struct raft_peer_status p;
+    if (js_peer_can_serve(js_node_peer(m->node, id), js_stream_key(m->config.account, m->config.stream)))
+        return false;
+    if (m->consumer == NULL && replica_lag(m->stream->replica, slice_make(&id, sizeof id)) > 0)
+        return true;
+    for (size_t i = 0; raft_peer_at(raft_node_raft(raft_group_node(m->group)), i, &p); i++) {
+        if (p.id == id)
+            return !p.caught_up;
+    }
+    return false;
 }
 
 struct group_member *group_member_find(const struct hosted_stream *h, slice consumer)

@@ -75,6 +75,10 @@ void group_member_take_rest(const struct group_member *);
 /* Starts a migration if this server leads other members than the assigned ones, as after a rollback. */
 void group_member_check_peers(const struct group_member *);
 
+/* For a leader: returns whether that member cannot serve and is still being sent entries or messages. It
+ * would not campaign if it were handed the lead. */
+bool group_member_is_catching_up(const struct group_member *, raft_id);
+
 /* Returns the member of the consumer, or of the stream if that name is empty, or NULL. */
 struct group_member *group_member_find(const struct hosted_stream *, slice consumer);
 /* Discards a replica whose store does not match its log. In later turns its files are

@@ -1,6 +1,7 @@
 #include "jetstream/node/replica/replica.h"
 
 #include "jetstream/node/hosted/hosted_log.h"
+#include "jetstream/node/hosted/hosted.h"
 #include "jetstream/node/replica/replica_private.h"
 #include "jetstream/stream/epoch_facts.h"
 #include "jetstream/stream/holder.h"
@@ -28,6 +29,10 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
     }
     if (l->tag == REPAIR_TAG)
         replica_repair_receive(&r->repair, l);
+    else if (l->tag == REST_TAG)
+        replica_rest_receive(r, l);
+    else if (l->tag == READS_TAG && l->data.len > 0) /* A ReadIndex request is empty. */
+        replica_rest_advise(r, l);
     else if (l->tag >= READS_TERM_TAG)
         reads_receive(&r->reads, l);
     else if (r->engine != NULL && stream_group_defers(r->engine, l->subject, l->data))
@@ -38,12 +43,6 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
 }
 
 /* ---- the engine's callbacks ---- */
-
-static bool is_message(uint8_t op)
-{
-    return op == ENTRY_MESSAGE || op == ENTRY_MESSAGE_COMPRESSED || op == ENTRY_BATCH ||
-           op == ENTRY_BATCH_END;
-}
 
 /* As in the Go server, an account's statistics include the replication that the system account carries for
  * it. */
@@ -57,7 +56,8 @@ static enum raft_rc on_propose(void *ctx, uint64_t term, const struct raft_entry
     struct account_peer_cell *routes = &h->account->cells[h->shard->delivery->slot].peers[ACCOUNT_ROUTES];
     uint64_t copies = (uint64_t)stream_config(h->engine)->num_replicas - 1, msgs = 0, bytes = 0;
     for (size_t i = 0; i < count; i++) {
-        if (entries[i].type != RAFT_NORMAL || entries[i].data.len == 0 || !is_message(entries[i].data.ptr[0]))
+        if (entries[i].type != RAFT_NORMAL || entries[i].data.len == 0 ||
+            !entry_is_message(entries[i].data.ptr[0]))
             continue;
         msgs++;
         bytes += entries[i].data.len;
@@ -195,10 +195,16 @@ static int64_t earlier(int64_t a, int64_t b)
     return a == STORE_TIME_NONE || (b != STORE_TIME_NONE && b < a) ? b : a;
 }
 
-/* A replica that was opened again does not know what it has missed before it has heard of a leader. */
+/* Returns whether the replica cannot serve its stream: it has no room, or is not current. One that was opened
+ * again does not know what it has missed before it has heard of a leader. */
 static bool is_lagging(const struct replica *r)
 {
-    if (r->member.group == NULL || replica_leads(r))
+    if (r->member.group == NULL)
+        return false;
+    if (r->rest.rests ||
+        js_quota_is_reached(r->member.node, stream_config(r->member.stream->engine)->storage))
+        return true;
+    if (replica_leads(r))
         return false;
     const struct raft_status s = js_group_state(r->member.group);
     struct stream_group_status applier;
@@ -233,6 +239,7 @@ bool replica_turn(struct hosted_stream *h, int64_t now)
     replica_note_applied(r);
     replica_repair_after(&r->repair);
     replica_follow_role(r, before, now);
+    int64_t rest_at = replica_rest_turn(r, now);
     if (!replica_is_leader(r) || r->lag.since != 0)
         replica_check_lag(r);
     reads_turn(&r->reads, now);
@@ -242,7 +249,7 @@ bool replica_turn(struct hosted_stream *h, int64_t now)
     at = earlier(at, config_watch_after(&r->watch, h, r->engine, r->member.group, now));
     if (replica_follow_founder(r) || !replica_link_retry(r))
         at = earlier(at, now + RETRY_NS);
-    js_shard_arm(h->shard, &r->timer, earlier(at, reads_at(&r->reads)), on_wake, r);
+    js_shard_arm(h->shard, &r->timer, earlier(earlier(at, rest_at), reads_at(&r->reads)), on_wake, r);
     return stream_ready(h->engine) && config_watch_knows_more(&r->watch, r->engine);
 }
 
@@ -286,7 +293,9 @@ const char *replica_health_error(const struct replica *r, char text[JS_HEALTH_TE
     stream_group_status(r->engine, &s);
     const char *damage = replica_repair_health_error(&r->repair, text);
     const char *lag = config_watch_health_error(r->engine);
+    const char *full = replica_rest_health_error(r);
     return s.broken         ? "stream write error"
+           : full != NULL   ? full
            : damage != NULL ? damage
            : replica_awaits_founder(r)
                ? "stream waits for the server that has received its backup; start that, or delete the stream"
@@ -486,8 +495,10 @@ void replica_close(struct hosted_stream *h, bool destroy)
     stream_number_publishes(h, false);
     leader_wait_drop(&r->member.unled);
     atomic_store(&h->role.hands_over, false);
+    atomic_store(&h->role.awaits_copy, false);
     atomic_store(&h->role.leader, 0);
     js_unsubscribe(&r->box, r->system, &r->handovers, 1);
+    replica_rest_close(r);
     replica_repair_close(&r->repair);
     reads_close(&r->reads, replica_is_leaving(h));
     stream_group_free(r->engine);

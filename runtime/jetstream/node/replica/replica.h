@@ -12,7 +12,7 @@
  *   replica_repair.c    repair and scrub             replica_room.c      notices of a full disk
  *   group_member.c      what consumers have too      leader_check.c      is this still the leader
  *   group_advise.c      advisories                   term_probe.c        the terms of the members
- *   config_watch.c      the meta group's configuration
+ *   replica_rest.c      a follower without room      config_watch.c      the meta group's configuration
  *
  * Owner thread: the stream's loop. */
 #ifndef JETSTREAM_NODE_REPLICA_H

@@ -152,6 +152,52 @@ const char *replica_repair_health_error(const struct replica_repair *, char text
 /* Writes the field `repair` of a stream's `cluster` object, if there was any damage. */
 void replica_repair_put(const struct replica_repair *, struct codec_json_writer *);
 
+/* ==== replica_rest.c: stops a follower whose server has no room, while its leader can spare it. */
+
+enum { REST_TAG = 18 }; /* the tag of its internal subscription */
+
+/* The leader's reply. Its values are part of the protocol. */
+enum rest_advice {
+    REST_FITS,   /* The leader's copy is within the follower's allowance. */
+    REST_NEEDED, /* It is not, but no quorum has room without the follower. */
+    REST_SPARE,
+};
+
+struct rest_request {
+    raft_id member;
+    uint64_t allowance;
+    int64_t until; /* monotonic, like the times below */
+    bool at_limit;
+};
+
+/* Part of a replica; zeroed at first. Invariant after a turn: while `flags` is 0, the replica does not rest,
+ * and has neither advice nor a subscription. */
+struct replica_rest {
+    /* As a follower. */
+    uint8_t flags; /* of its last request; 0 while it has room */
+    raft_id asked; /* the leader at that time */
+    int64_t ask_at;
+    uint64_t allowance;
+    enum rest_advice advice;
+    int64_t advice_until, rests_until;
+    bool rests; /* Raft has been told to take no entries. */
+    struct sub *replies;
+    char inbox[8];
+
+    /* As the leader. */
+    struct rest_request requests[RAFT_ASSIGNED_MAX];
+    int64_t requests_until;
+};
+
+/* Call it after the stream's turn. Returns the latest time for the next one, or STORE_TIME_NONE. */
+int64_t replica_rest_turn(struct replica *, int64_t now);
+/* These handle a follower's request, and a message with REST_TAG. */
+void replica_rest_advise(struct replica *, const struct internal_msg *);
+void replica_rest_receive(struct replica *, const struct internal_msg *);
+/* Returns a static text for the health check, or NULL if the replica follows. */
+const char *replica_rest_health_error(const struct replica *);
+void replica_rest_close(struct replica *);
+
 /* ==== config_watch.c: keeps a replica's group in step with the configuration that comes from the meta group
  * (docs/internals/stream-apply.md). It tells the group how far this server has followed the meta group's log,
  * notices a leader that writes no policy entries, and has followers track the positions of sources.
@@ -204,6 +250,7 @@ struct replica {
     struct net_timer timer;
     struct replica_reads reads;
     struct replica_repair repair;
+    struct replica_rest rest;
     bool diverged; /* see replica_condemn_log */
     /* The last term, the commit index and the last sequence that the disk had at the start. The term is 0 if
      * the log was not whole. */

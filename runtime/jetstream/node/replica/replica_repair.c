@@ -219,7 +219,9 @@ static bool nobody_can_serve(const struct replica_repair *r, const struct repair
 static void end_stuck_catchup(struct replica_repair *r, const struct repair_view *v)
 {
     struct store_state st;
-    if (!r->was_catching_up) {
+    struct stream_group_status g;
+    stream_group_status(r->reads->engine, &g);
+    if (!g.catching_up || g.fetch_postponed) {
         r->stuck_since = 0;
         return;
     }

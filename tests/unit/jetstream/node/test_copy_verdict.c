@@ -85,7 +85,8 @@ static const struct {
     {{CURRENT, OPEN, HERE, .holder = COPY_HOLDER_OTHER_VOLUME}, {AWAY(OUTDATED)}},
 
     {{CURRENT, OPEN, HERE, CONSUMER}, {RUNS}},
-    {{CURRENT, OPEN, HERE, .consumer.is_judged = true}, {.action = COPY_IGNORE}},
+    {{CURRENT, OPEN, HERE, .consumer.is_judged = true}, {GOES(REQUESTED)}},
+    {{CURRENT, ABSENT, HERE, .consumer.is_judged = true}, {.action = COPY_IGNORE}},
     {{STARTING, ABSENT, HERE, CONSUMER}, {WAITS(TABLE)}},
     {{CURRENT, ABSENT, HERE, CONSUMER, .marks = MARK_BIT(MARK_CONSUMERS)}, {WAITS(CONSUMERS)}},
     {{STARTING, OPEN, HERE, CONSUMER, .consumer.is_replayed = true, .consumer.has_directory = COPY_NO},
@@ -97,6 +98,13 @@ static const struct {
     {{CURRENT, OPEN, HERE, CONSUMER, .consumer.stored = COPY_NEWER}, {GOES(REQUESTED)}},
     {{CURRENT, OPEN, HERE, CONSUMER, .consumer.stored = COPY_OLDER, .consumer.is_listed = true},
      {ASIDE(NAME_TAKEN)}},
+
+    {{CURRENT, .stray = COPY_STRAY_CONSUMER}, {ASIDE(UNASSIGNED)}},
+    {{CURRENT, .stray = COPY_STRAY_CONSUMER, .consumer.is_listed = true}, {WAITS(ADOPTION)}},
+    {{STARTING, .stray = COPY_STRAY_CONSUMER}, {WAITS(TABLE)}},
+    {{CURRENT, .stray = COPY_STRAY_LOG}, {GOES(LEFT_GROUP)}},
+    {{STARTING, .stray = COPY_STRAY_LOG}, {WAITS(TABLE)}},
+    {{REBUILT, .stray = COPY_STRAY_LOG}, {WAITS(TABLE)}},
 };
 
 static void test_each_row_has_its_verdict(void)
@@ -132,6 +140,8 @@ static bool reason_fits(struct copy_verdict v)
 /* A delete needs a recorded fact, and nothing that it rests on may be unknown. */
 static bool may_delete(const struct copy_evidence *e)
 {
+    if (e->consumer.is_judged && !e->consumer.is_assigned) /* A committed change has removed it. */
+        return e->state == COPY_OPEN;
     if (e->consumer.is_judged)
         return e->consumer.stored != COPY_SAME_OR_UNKNOWN && !e->consumer.is_listed;
     if (e->state != COPY_OPEN && (!e->knows_marks || e->is_restoring || e->is_account_closing))

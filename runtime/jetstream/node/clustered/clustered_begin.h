@@ -1,0 +1,18 @@
+/* clustered_begin.h: serves $JS.API.STREAM.BEGIN_AGAIN, which gives up the data of a stream that waits for a
+ * lost volume.
+ *
+ * Each member that waits gets the request, and does for that stream what `empty-volume=` does for all. The
+ * confirmation lives in memory. It is no longer needed once the meta leader has recorded the new volume, or
+ * the stream's Raft group has a log. After an earlier restart the stream waits again, and has lost nothing.
+ *
+ * Owner thread: the API loop. */
+#ifndef JETSTREAM_NODE_CLUSTERED_BEGIN_H
+#define JETSTREAM_NODE_CLUSTERED_BEGIN_H
+
+#include "jetstream/node/clustered/clustered.h"
+
+/* Runs the stream and its consumers on this volume. Returns false with the failure, and without a change, if
+ * the stream does not wait for a volume here. */
+bool js_clustered_begin_again(struct js_clustered *, slice account, slice stream, struct js_failure *);
+
+#endif
