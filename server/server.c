@@ -467,6 +467,7 @@ static bool make_monitor(struct server *s, char *err)
                                     .argv = s->config.argv};
     s->host.closed = closed_ring_new(size_clamp(s->options->max_closed_clients));
     s->monitor = s->host.closed == NULL ? NULL : monitor_new(&config);
+    s->user_info.monitor = s->monitor;
     const struct system_config system = {.host = &s->host,
                                          .info = &s->info,
                                          .monitor = s->monitor,

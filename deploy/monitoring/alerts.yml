@@ -1,232 +1,407 @@
-# Prometheus alert rules for midge. Add this file to rule_files; docs/monitoring.md explains each alert.
+# Prometheus alert rules for midge. Add this file to rule_files; docs/problems.md explains each alert.
 # The rules expect the default metric names, and work with any job name.
+# Generated from the table of problems by tests/unit/server/monitor/test_problem_pages.c.
 groups:
-  - name: midge-servers
-    rules:
-      - alert: MidgeServerDown
-        expr: up == 0 and on (job, instance) last_over_time(gnatsd_varz_start[1d])
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.instance }} cannot be scraped."
-
-      # This also sees a server whose scrape target is gone, such as a deleted pod.
-      - alert: MidgeClusterMemberOffline
-        expr: max by (job, cluster, replica) (jetstream_meta_replica_offline) == 1
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: "The meta leader of {{ $labels.cluster }} cannot reach {{ $labels.replica }}."
-
-      - alert: MidgeServerUnhealthy
-        expr: max by (job, instance) (gnatsd_healthz_status) == 1
-        for: 2m
-        labels: {severity: critical}
-        annotations:
-          summary: "/healthz of {{ $labels.instance }} reports a problem."
-
-      - alert: MidgeConnectionsNearLimit
-        expr: gnatsd_varz_connections / (gnatsd_varz_max_connections > 0) > 0.9
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of max_connections."
-
-      - alert: MidgeSlowConsumers
-        expr: increase(gnatsd_varz_slow_consumers[10m]) > 0
-        labels: {severity: warning}
-        annotations:
-          summary: "Clients of {{ $labels.instance }} do not read fast enough."
-
-      - alert: MidgeReloadFailed
-        expr: max by (job, instance) (gnatsd_varz_midge_reload_failed) == 1
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.instance }} could not reload, and runs with its old configuration."
-
-      - alert: MidgeCertificateExpiring
-        expr: min by (job, instance) ({__name__=~"gnatsd_varz_.*tls_cert_not_after"}) / 1000 - time() < 14 * 86400
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "A certificate of {{ $labels.instance }} expires within 14 days, or has expired."
-
-      - alert: MidgeOidcIssuerFailing
-        expr: max by (job, instance, issuer) (gnatsd_oidc_issuer_failing) > 0
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.instance }} cannot get the keys of the OIDC issuer {{ $labels.issuer }}."
-
-  - name: midge-storage
-    rules:
-      - alert: MidgeDiskAlmostFull
-        expr: 1 - gnatsd_varz_midge_store_free_bytes / gnatsd_varz_midge_store_size_bytes > 0.9
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: "The disk of {{ $labels.instance }} is {{ $value | humanizePercentage }} full."
-
-      - alert: MidgeDiskFillingUp
-        expr: >-
-          predict_linear(gnatsd_varz_midge_store_free_bytes[1h], 4 * 3600) < 0
-          and gnatsd_varz_midge_store_free_bytes / gnatsd_varz_midge_store_size_bytes < 0.4
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "At the rate of the last hour, the disk of {{ $labels.instance }} is full within 4 hours."
-
-      - alert: MidgeDataSetAside
-        expr: gnatsd_varz_midge_set_aside_items > 0
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.instance }} has set aside streams or consumers: {{ $value }}."
-
-      - alert: MidgeStorageNearLimit
-        expr: gnatsd_varz_jetstream_stats_storage / (gnatsd_varz_jetstream_config_max_storage > 0) > 0.9
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of max_file_store."
-
-      - alert: MidgeMemoryNearLimit
-        expr: gnatsd_varz_jetstream_stats_memory / (gnatsd_varz_jetstream_config_max_memory > 0) > 0.9
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of max_memory_store."
-
-      # Each server reports its own share, and the limit holds for all servers of a cluster together.
-      - alert: MidgeAccountStorageNearLimit
-        expr: >-
-          sum by (job, cluster, account_id, account_name) (jetstream_account_storage_used{cluster!=""})
-          / max by (job, cluster, account_id, account_name) (jetstream_account_max_storage > 0) > 0.9
-          or sum by (job, instance, account_id, account_name) (jetstream_account_storage_used{cluster=""})
-          / max by (job, instance, account_id, account_name) (jetstream_account_max_storage > 0) > 0.9
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "Account {{ $labels.account_name }} uses {{ $value | humanizePercentage }} of its file storage."
-
-      - alert: MidgeDiskSlow
-        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(gnatsd_disk_sync_seconds_bucket[5m]))) > 0.5
-        for: 10m
-        labels: {severity: warning}
-        annotations:
-          summary: "One fsync in a hundred takes more than half a second on {{ $labels.instance }}."
-
-  - name: midge-streams
+  - name: midge
     rules:
       - alert: MidgeQuorumLost
-        expr: max by (job, cluster) (jetstream_meta_has_leader) == 0
+        expr: max by (job, cluster) (gnatsd_problem_item{problem="no_quorum"}) > 0 unless on (job, cluster) jetstream_meta_has_leader == 1
         for: 1m
-        labels: {severity: critical}
+        labels: {severity: critical, problem: no_quorum}
         annotations:
-          summary: "No server of {{ $labels.cluster }} knows a meta leader."
+          summary: "JetStream of {{ $labels.cluster }} has lost its quorum."
+          description: "Bring back a majority of the servers."
 
-      - alert: MidgeStreamsWithoutLeader
-        expr: max by (job, cluster) (jetstream_server_leaderless_streams) > 0
+      - alert: MidgeQuorumLost
+        expr: max by (job, cluster) (gnatsd_problem_item{problem="no_meta_leader"}) > 0 unless on (job, cluster) jetstream_meta_has_leader == 1
         for: 1m
-        labels: {severity: critical}
+        labels: {severity: critical, problem: no_meta_leader}
         annotations:
-          summary: "Streams of {{ $labels.cluster }} have no leader and refuse messages."
+          summary: "JetStream of {{ $labels.cluster }} has no meta leader, so streams and consumers cannot be created or changed."
+          description: "Check the routes between the servers, and read their logs."
 
-      - alert: MidgeConsumersWithoutLeader
-        expr: max by (job, cluster) (jetstream_server_leaderless_consumers) > 0
+      - alert: MidgeClusterMemberOffline
+        expr: max by (job, cluster, replica) (gnatsd_problem_item{problem="server_offline"}) > 0
+        for: 1m
+        labels: {severity: critical, problem: server_offline}
+        annotations:
+          summary: "Server {{ $labels.replica }} is offline."
+          description: "Start the server, replace it, or remove it with `midge cluster remove`."
+
+      - alert: MidgeServerDown
+        expr: 'up == 0 and on (job, instance) last_over_time(gnatsd_varz_start[1d])'
+        for: 1m
+        labels: {severity: critical, problem: server_silent}
+        annotations:
+          summary: "Server {{ $labels.instance }} does not reply."
+          description: "Check that the process runs and can be reached."
+
+      - alert: MidgeServerUnhealthy
+        expr: 'max by (job, instance) (gnatsd_healthz_status) == 1'
         for: 2m
-        labels: {severity: critical}
+        labels: {severity: critical, problem: server_unhealthy}
         annotations:
-          summary: "Consumers of {{ $labels.cluster }} have no leader and deliver nothing."
+          summary: "Server {{ $labels.instance }} is not healthy."
+          description: "Read its `/healthz`."
 
-      # One alert for each lagging server, not for each of its streams.
-      - alert: MidgeReplicasBehind
-        expr: count by (job, cluster, replica) (jetstream_stream_replica_current == 0 unless jetstream_stream_replica_offline == 1)
-        for: 10m
-        labels: {severity: warning}
+      - alert: MidgeJetStreamStalled
+        expr: max by (job, instance, subject) (gnatsd_problem_item{problem="jetstream_stalled"}) > 0
+        for: 1m
+        labels: {severity: critical, problem: jetstream_stalled}
         annotations:
-          summary: "{{ $labels.replica }} is behind the leaders of {{ $value }} streams."
+          summary: "Server {{ $labels.instance }} has a JetStream that does not respond."
+          description: "Check the disk."
 
-      - alert: MidgeStreamDamaged
-        expr: max by (job, instance) (jetstream_server_damaged_streams) > 0
+      - alert: MidgeMemberUnfit
+        expr: max by (job, instance, subject) (gnatsd_problem_item{problem="member_unfit"}) > 0
+        for: 2m
+        labels: {severity: critical, problem: member_unfit}
+        annotations:
+          summary: "Server {{ $labels.instance }} cannot take its part in JetStream."
+          description: "Remove the cause that the problem names."
+
+      - alert: MidgeHubUnreachable
+        expr: max by (job, instance, subject) (gnatsd_problem_item{problem="hub_unreachable"}) > 0
+        for: 1m
+        labels: {severity: critical, problem: hub_unreachable}
+        annotations:
+          summary: "Server {{ $labels.instance }} cannot reach a hub."
+          description: "Check the hub, the network, and the remote's URL and credentials. The log has the error of the connection."
+
+      - alert: MidgeGatewayUnreachable
+        expr: max by (job, instance, subject) (gnatsd_problem_item{problem="gateway_unreachable"}) > 0
+        for: 1m
+        labels: {severity: critical, problem: gateway_unreachable}
+        annotations:
+          summary: "Server {{ $labels.instance }} cannot reach a gateway."
+          description: "Check the other cluster, the network, and the gateway's URLs. The log has the error of the connection."
+
+      - alert: MidgePublishesRefused
+        expr: max by (job, instance, subject) (gnatsd_problem_item{problem="publishes_refused"}) > 0
+        labels: {severity: critical, problem: publishes_refused}
+        annotations:
+          summary: "Server {{ $labels.instance }} refuses publishes for lack of room."
+          description: "Raise that limit, or purge or limit streams."
+
+      - alert: MidgeStorageNearLimit
+        expr: max by (job, instance, subject) (gnatsd_problem_item{problem="storage_near_limit"}) > 0
+        for: 1m
+        labels: {severity: critical, problem: storage_near_limit}
+        annotations:
+          summary: "Server {{ $labels.instance }} is at or near its limit for file storage."
+          description: "Raise the limit, or purge or limit streams."
+
+      - alert: MidgeMemoryNearLimit
+        expr: max by (job, instance, subject) (gnatsd_problem_item{problem="memory_near_limit"}) > 0
+        for: 1m
+        labels: {severity: critical, problem: memory_near_limit}
+        annotations:
+          summary: "Server {{ $labels.instance }} is at or near its limit for memory storage."
+          description: "Raise the limit, or purge or limit streams."
+
+      - alert: MidgeDiskAlmostFull
+        expr: max by (job, instance, subject) (gnatsd_problem_item{problem="disk_almost_full"}) > 0
+        for: 1m
+        labels: {severity: critical, problem: disk_almost_full}
+        annotations:
+          summary: "Server {{ $labels.instance }} has an almost full disk."
+          description: "Add space, or lower the limits of streams."
+
+      - alert: MidgeDiskFillingUp
+        expr: 'predict_linear(gnatsd_varz_midge_store_free_bytes[1h], 4 * 3600) < 0 and gnatsd_varz_midge_store_free_bytes / gnatsd_varz_midge_store_size_bytes < 0.4'
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, problem: disk_filling_up}
         annotations:
-          summary: "{{ $labels.instance }} has damaged replicas that are not repaired yet."
+          summary: "Server {{ $labels.instance }} has a disk that will be full within four hours."
+          description: "Add space, or lower the limits of streams."
 
-      - alert: MidgeMessagesLost
-        expr: max by (job, cluster, account_name, stream_name) (jetstream_stream_lost_messages) > 0
-        labels: {severity: critical}
+      - alert: MidgeDiskSlow
+        expr: 'histogram_quantile(0.99, sum by (job, instance, le) (rate(gnatsd_disk_sync_seconds_bucket[5m]))) > 0.5'
+        for: 10m
+        labels: {severity: warning, problem: disk_slow}
         annotations:
-          summary: "Stream {{ $labels.stream_name }} has lost up to {{ $value }} damaged messages."
+          summary: "Server {{ $labels.instance }} has a slow disk."
+          description: "Check the disk, and what else uses it."
 
-      - alert: MidgeTierFailing
-        expr: max by (job, instance) (jetstream_server_tier_failing_streams) > 0
-        for: 2m
-        labels: {severity: warning}
+      - alert: MidgeConnectionsNearLimit
+        expr: max by (job, instance, subject) (gnatsd_problem_item{problem="connections_near_limit"}) > 0
+        for: 5m
+        labels: {severity: warning, problem: connections_near_limit}
         annotations:
-          summary: "{{ $labels.instance }} has streams that cannot use their tier, or are behind with their uploads."
+          summary: "Server {{ $labels.instance }} is at or near its limit for connections."
+          description: "Raise the limit, or find the clients in `/connz`."
+
+      - alert: MidgeSlowConsumers
+        expr: max by (job, instance, subject) (gnatsd_problem_item{problem="slow_consumers"}) > 0
+        labels: {severity: warning, problem: slow_consumers}
+        annotations:
+          summary: "Server {{ $labels.instance }} has clients that do not read fast enough."
+          description: "Find the clients in the log or in `/connz?state=closed`, and let them read faster or subscribe to less."
+
+      - alert: MidgeReloadFailed
+        expr: max by (job, instance, subject) (gnatsd_problem_item{problem="reload_failed"}) > 0
+        for: 5m
+        labels: {severity: warning, problem: reload_failed}
+        annotations:
+          summary: "Server {{ $labels.instance }} could not reload, and runs with its old configuration."
+          description: "The log gives the reason. Correct the configuration and reload, because a restart may fail too."
+
+      - alert: MidgeCertificateExpiring
+        expr: max by (job, instance, subject) (gnatsd_problem_item{problem="certificate_expired"}) > 0
+        for: 5m
+        labels: {severity: critical, problem: certificate_expired}
+        annotations:
+          summary: "Server {{ $labels.instance }} has a certificate that has expired."
+          description: "Renew it and reload."
+
+      - alert: MidgeCertificateExpiring
+        expr: max by (job, instance, subject) (gnatsd_problem_item{problem="certificate_expiring"}) > 0
+        for: 5m
+        labels: {severity: warning, problem: certificate_expiring}
+        annotations:
+          summary: "Server {{ $labels.instance }} has a certificate that expires soon."
+          description: "Renew it and reload."
+
+      - alert: MidgeOidcIssuerFailing
+        expr: max by (job, instance, issuer) (gnatsd_problem_item{problem="oidc_issuer_failing"}) > 0
+        for: 5m
+        labels: {severity: warning, problem: oidc_issuer_failing}
+        annotations:
+          summary: "Server {{ $labels.instance }} cannot get the keys of an OIDC issuer."
+          description: "The log gives the reason. Logins fail once the issuer changes its keys or the server restarts."
+
+      - alert: MidgeDataSetAside
+        expr: max by (job, instance, subject) (gnatsd_problem_item{problem="data_set_aside"}) > 0
+        for: 5m
+        labels: {severity: warning, problem: data_set_aside}
+        annotations:
+          summary: "Server {{ $labels.instance }} has set data aside."
+          description: "Restore or discard the items."
 
       - alert: MidgeTierUnusable
-        expr: max by (job, instance) (jetstream_server_tier_unusable) > 0
+        expr: max by (job, instance, subject) (gnatsd_problem_item{problem="tier_unusable"}) > 0
         for: 2m
-        labels: {severity: warning}
+        labels: {severity: warning, problem: tier_unusable}
         annotations:
-          summary: "{{ $labels.instance }} has not reached its tier since its last start or reload."
-
-      - alert: MidgeConsumerStalled
-        expr: >-
-          max by (job, cluster, account_name, stream_name, consumer_name) (
-            jetstream_consumer_num_ack_pending{is_consumer_leader="true"} > 0
-            and changes(jetstream_consumer_ack_floor_stream_seq[10m]) == 0)
-        for: 15m
-        labels: {severity: warning}
-        annotations:
-          summary: "The ack floor of {{ $labels.stream_name }} > {{ $labels.consumer_name }} does not advance."
-
-      - alert: MidgeCopyStopped
-        expr: >-
-          max by (job, cluster, account_name, stream_name) (jetstream_stream_mirror_stopped) == 1
-          or max by (job, cluster, account_name, stream_name) (jetstream_stream_source_stopped) == 1
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "A mirror or source of stream {{ $labels.stream_name }} has stopped."
-
-      - alert: MidgeCopyLagging
-        expr: >-
-          max by (job, cluster, account_name, stream_name) (jetstream_stream_mirror_lag) >= 10000
-          or max by (job, cluster, account_name, stream_name) (jetstream_stream_source_lag) >= 10000
-        for: 15m
-        labels: {severity: warning}
-        annotations:
-          summary: "Stream {{ $labels.stream_name }} is far behind its origin."
-
-      - alert: MidgeConsumerUnread
-        expr: max by (job, cluster, account_name, stream_name, consumer_name) (jetstream_consumer_unread) == 1
-        for: 15m
-        labels: {severity: warning}
-        annotations:
-          summary: "No client reads the messages of {{ $labels.stream_name }} > {{ $labels.consumer_name }}."
-
-      - alert: MidgeDeadLettersFailing
-        expr: max by (job, cluster, account_name, stream_name, consumer_name) (jetstream_consumer_dead_letter_failing) == 1
-        for: 2m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.stream_name }} > {{ $labels.consumer_name }} cannot store its dead letters."
-
-      - alert: MidgeOrderingLookAheadFull
-        expr: max by (job, cluster, account_name, stream_name, consumer_name) (jetstream_consumer_ordering_look_ahead_full) == 1
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "Blocked keys hold up the other keys of {{ $labels.stream_name }} > {{ $labels.consumer_name }}."
+          summary: "Server {{ $labels.instance }} cannot use its tier."
+          description: "Check the bucket and its credentials. The disk fills until the tier works."
 
       - alert: MidgeSeriesOmitted
-        expr: max by (job, instance) ({__name__=~"jetstream_server_omitted_.+"}) > 0
-        for: 1h
-        labels: {severity: info}
+        expr: 'max by (job, instance) ({__name__=~"jetstream_server_omitted_.+"}) > 0'
+        for: 60m
+        labels: {severity: info, problem: series_omitted}
         annotations:
-          summary: "Some streams or consumers of {{ $labels.instance }} have no series, so alerts on them cannot fire."
+          summary: "Server {{ $labels.instance }} has streams or consumers without series."
+          description: "Use `/clusterz` for their numbers."
+
+      - alert: MidgeAccountMissing
+        expr: max by (job, cluster, account_name) (gnatsd_problem_item{problem="account_missing"}) > 0
+        for: 2m
+        labels: {severity: critical, problem: account_missing}
+        annotations:
+          summary: "Account {{ or $labels.account_name `(and more)` }} has streams, but is unknown."
+          description: "Add the account to the configuration again, or repair the resolver."
+
+      - alert: MidgeAccountWithdrawn
+        expr: max by (job, cluster, account_name) (gnatsd_problem_item{problem="account_withdrawn"}) > 0
+        for: 5m
+        labels: {severity: warning, problem: account_withdrawn}
+        annotations:
+          summary: "Account {{ or $labels.account_name `(and more)` }} has streams, but no valid JWT that grants storage."
+          description: "Push a new JWT, or purge the account."
+
+      - alert: MidgeAccountStorageNearLimit
+        expr: max by (job, cluster, account_name) (gnatsd_problem_item{problem="account_near_limit"}) > 0
+        for: 5m
+        labels: {severity: warning, problem: account_near_limit}
+        annotations:
+          summary: "Account {{ or $labels.account_name `(and more)` }} is at or near its limit."
+          description: "Raise the account's limit, or purge or limit its streams."
+
+      - alert: MidgeMqttDropping
+        expr: max by (job, cluster, account_name) (gnatsd_problem_item{problem="mqtt_dropping"}) > 0
+        labels: {severity: warning, problem: mqtt_dropping}
+        annotations:
+          summary: "Account {{ or $labels.account_name `(and more)` }} has MQTT queues that drop messages."
+          description: "Find the sessions with `midge mqtt ls`. Reconnect or remove them, or raise the limits of the queues."
+
+      - alert: MidgeStreamOffline
+        expr: max by (job, cluster) (gnatsd_problems{problem="stream_offline"}) > 0
+        for: 1m
+        labels: {severity: critical, problem: stream_offline}
+        annotations:
+          summary: "Streams ({{ $value }}) are offline."
+          description: "Start one of its servers, or run the version that has created it."
+
+      - alert: MidgeStreamOffline
+        expr: max by (job, cluster) (gnatsd_problems{problem="stream_awaits_volume"}) > 0
+        for: 1m
+        labels: {severity: critical, problem: stream_awaits_volume}
+        annotations:
+          summary: "Streams ({{ $value }}) are offline, and wait for a lost volume."
+          description: "Mount the volume, delete the stream, or give the lost messages up with `midge cluster begin-again`."
+
+      - alert: MidgeStreamsWithoutLeader
+        expr: max by (job, cluster) (gnatsd_problems{problem="stream_no_leader"}) > 0
+        for: 1m
+        labels: {severity: critical, problem: stream_no_leader}
+        annotations:
+          summary: "Streams ({{ $value }}) have no leader."
+          description: "Bring back a majority of its servers."
+
+      - alert: MidgeStreamFailed
+        expr: max by (job, cluster) (gnatsd_problems{problem="stream_failed"}) > 0
+        for: 1m
+        labels: {severity: critical, problem: stream_failed}
+        annotations:
+          summary: "Streams ({{ $value }}) have failed."
+          description: "Check the disk. `midge store verify` examines the files."
+
+      - alert: MidgeStreamNotReady
+        expr: max by (job, cluster) (gnatsd_problems{problem="stream_not_ready"}) > 0
+        for: 2m
+        labels: {severity: critical, problem: stream_not_ready}
+        annotations:
+          summary: "Streams ({{ $value }}) do not run yet."
+          description: "Wait while the log reports progress. Otherwise remove the cause."
+
+      - alert: MidgeStreamStuck
+        expr: max by (job, cluster, account_name, stream_name) (gnatsd_problem_item{problem="stream_stuck"}) > 0
+        for: 1m
+        labels: {severity: critical, problem: stream_stuck}
+        annotations:
+          summary: "Stream {{ or $labels.stream_name `(and more)` }} confirms no messages."
+          description: "Check the disks of its servers."
+
+      - alert: MidgeMessagesLost
+        expr: max by (job, cluster, account_name, stream_name) (gnatsd_problem_item{problem="messages_lost"}) > 0
+        labels: {severity: critical, problem: messages_lost}
+        annotations:
+          summary: "Stream {{ or $labels.stream_name `(and more)` }} has lost messages."
+          description: "Check the disks, and publish the messages again or restore a backup."
+
+      - alert: MidgeMqttRefused
+        expr: max by (job, cluster, account_name, stream_name) (gnatsd_problem_item{problem="mqtt_refused"}) > 0
+        labels: {severity: critical, problem: mqtt_refused}
+        annotations:
+          summary: "Stream {{ or $labels.stream_name `(and more)` }} refuses the messages of MQTT devices."
+          description: "Make room in the stream, or let it discard old messages."
+
+      - alert: MidgeStreamDamaged
+        expr: max by (job, instance) (gnatsd_problems{problem="stream_damaged"}) > 0
+        for: 5m
+        labels: {severity: warning, problem: stream_damaged}
+        annotations:
+          summary: "Streams ({{ $value }}) have a damaged replica."
+          description: "Check the disk. The damage is repaired when a replica with the messages is online."
+
+      - alert: MidgeReplicasBehind
+        expr: max by (job, instance) (gnatsd_problems{problem="stream_degraded"}) > 0
+        for: 8m
+        labels: {severity: warning, problem: stream_degraded}
+        annotations:
+          summary: "Streams ({{ $value }}) have a replica that is offline or behind."
+          description: "Check that server, its disk and its network."
+
+      - alert: MidgeTierFailing
+        expr: max by (job, instance) (gnatsd_problems{problem="tier_failing"}) > 0
+        for: 2m
+        labels: {severity: warning, problem: tier_failing}
+        annotations:
+          summary: "Streams ({{ $value }}) have trouble with their tier."
+          description: "Check the bucket and its credentials. The disk fills until the tier works."
+
+      - alert: MidgeCopyStopped
+        expr: max by (job, cluster, account_name, stream_name) (gnatsd_problem_item{problem="copy_stopped"}) > 0
+        for: 5m
+        labels: {severity: warning, problem: copy_stopped}
+        annotations:
+          summary: "Stream {{ or $labels.stream_name `(and more)` }} has a mirror or source that has stopped."
+          description: "Bring the origin back, or remove the cause that the problem names."
+
+      - alert: MidgeCopyLagging
+        expr: max by (job, cluster, account_name, stream_name) (gnatsd_problem_item{problem="copy_lagging"}) > 0
+        for: 13m
+        labels: {severity: warning, problem: copy_lagging}
+        annotations:
+          summary: "Stream {{ or $labels.stream_name `(and more)` }} is far behind its origin."
+          description: "Check the link to the origin, and the disk."
+
+      - alert: MidgeStreamFull
+        expr: max by (job, cluster, account_name, stream_name) (gnatsd_problem_item{problem="stream_full"}) > 0
+        for: 5m
+        labels: {severity: warning, problem: stream_full}
+        annotations:
+          summary: "Stream {{ or $labels.stream_name `(and more)` }} is at or near its limit."
+          description: "Raise the limit, or remove messages."
+
+      - alert: MidgeConsumerOffline
+        expr: max by (job, cluster) (gnatsd_problems{problem="consumer_offline"}) > 0
+        for: 2m
+        labels: {severity: critical, problem: consumer_offline}
+        annotations:
+          summary: "Consumers ({{ $value }}) are offline."
+          description: "Start one of its servers, or create the consumer again."
+
+      - alert: MidgeConsumersWithoutLeader
+        expr: max by (job, cluster) (gnatsd_problems{problem="consumer_no_leader"}) > 0
+        for: 2m
+        labels: {severity: critical, problem: consumer_no_leader}
+        annotations:
+          summary: "Consumers ({{ $value }}) have no leader."
+          description: "Bring back a majority of its servers."
+
+      - alert: MidgeReplicasBehind
+        expr: max by (job, instance) (gnatsd_problems{problem="consumer_degraded"}) > 0
+        for: 8m
+        labels: {severity: warning, problem: consumer_degraded}
+        annotations:
+          summary: "Consumers ({{ $value }}) have a replica that is offline or behind."
+          description: "Check that server, its disk and its network."
+
+      - alert: MidgeDeadLettersFailing
+        expr: max by (job, cluster, account_name, stream_name, consumer_name) (gnatsd_problem_item{problem="dead_letters_failing"}) > 0
+        for: 2m
+        labels: {severity: warning, problem: dead_letters_failing}
+        annotations:
+          summary: "Consumer {{ $labels.stream_name }} > {{ or $labels.consumer_name `(and more)` }} cannot store its dead letters."
+          description: "Create the dead-letter stream, or make room in it."
+
+      - alert: MidgeKeyStopped
+        expr: max by (job, cluster, account_name, stream_name, consumer_name) (gnatsd_problem_item{problem="key_stopped"}) > 0
+        for: 2m
+        labels: {severity: warning, problem: key_stopped}
+        annotations:
+          summary: "Consumer {{ $labels.stream_name }} > {{ or $labels.consumer_name `(and more)` }} has keys that a dead letter has stopped."
+          description: "Redrive or release the dead letter."
+
+      - alert: MidgeOrderingLookAheadFull
+        expr: max by (job, cluster, account_name, stream_name, consumer_name) (gnatsd_problem_item{problem="look_ahead_full"}) > 0
+        for: 5m
+        labels: {severity: warning, problem: look_ahead_full}
+        annotations:
+          summary: "Consumer {{ $labels.stream_name }} > {{ or $labels.consumer_name `(and more)` }} is held up by blocked keys."
+          description: "Find the worker that does not acknowledge."
+
+      - alert: MidgeConsumerStalled
+        expr: max by (job, cluster, account_name, stream_name, consumer_name) (gnatsd_problem_item{problem="consumer_stalled"}) > 0
+        for: 15m
+        labels: {severity: warning, problem: consumer_stalled}
+        annotations:
+          summary: "Consumer {{ $labels.stream_name }} > {{ or $labels.consumer_name `(and more)` }} is stalled at max_ack_pending."
+          description: "Find the worker that does not acknowledge."
+
+      - alert: MidgeConsumerStalled
+        expr: max by (job, cluster, account_name, stream_name, consumer_name) (gnatsd_problem_item{problem="message_stuck"}) > 0
+        labels: {severity: warning, problem: message_stuck}
+        annotations:
+          summary: "Consumer {{ $labels.stream_name }} > {{ or $labels.consumer_name `(and more)` }} has a message that is redelivered, but never acknowledged."
+          description: "Find out why the workers fail on it, or set `max_deliver`."
+
+      - alert: MidgeConsumerUnread
+        expr: max by (job, cluster, account_name, stream_name, consumer_name) (gnatsd_problem_item{problem="consumer_unread"}) > 0
+        for: 15m
+        labels: {severity: warning, problem: consumer_unread}
+        annotations:
+          summary: "Consumer {{ $labels.stream_name }} > {{ or $labels.consumer_name `(and more)` }} has messages that no client reads."
+          description: "Start its workers, or pause or delete it."

@@ -7,6 +7,7 @@
 #include "server/cli/output.h"
 #include "server/cli/settings.h"
 #include "server/http/http_client.h"
+#include "server/system/user_info.h"
 
 #include <stdlib.h>
 
@@ -19,8 +20,23 @@ const struct flag health_flags[] = {
     FLAGS_END,
 };
 
-/* Both checks return NULL, or what is wrong. */
-static const char *check_monitoring(const char *url, enum cli_exit *code)
+/* A failed check has a body too, which http_fetch drops. */
+static slice read_failure(struct http_request request)
+{
+    struct http_connection *connection = http_connection_new();
+    struct http_response response = {.body.grow = delivery_text_grow};
+    char error[HTTP_ERROR_MAX];
+    request.method = "GET";
+    bool has_body = connection != NULL && http_call(connection, &request, &response, error);
+    slice body = has_body ? cli_format("%.*s", CLI_S(codec_out_slice(&response.body))) : SLICE_EMPTY;
+    free(response.body.ptr);
+    http_connection_free(connection);
+    return body;
+}
+
+/* Both checks return NULL, or what is wrong. This one also sets *reply, after a failure only if it `is_last`.
+ */
+static const char *check_monitoring(const char *url, bool is_last, enum cli_exit *code, slice *reply)
 {
     const struct url parts = url_read(slice_str(url), URL_SERVER);
     char error[HTTP_ERROR_MAX];
@@ -34,12 +50,41 @@ static const char *check_monitoring(const char *url, enum cli_exit *code)
                                          .max_body = REPLY_MAX};
     uint8_t *body = http_fetch(&request, &len, error);
     if (body != NULL) {
+        *reply = cli_format("%s", (const char *)body);
         free(body);
         return NULL;
     }
     bool answered = error[0] >= '1' && error[0] <= '5';
     *code = answered ? CLI_FAILED : CLI_UNREACHABLE;
-    return cli_str(cli_format(answered ? "/healthz answers %s; the server's log says why" : "%s", error));
+    if (!answered)
+        return cli_str(cli_format("%s", error));
+    *reply = is_last ? read_failure(request) : SLICE_EMPTY;
+    slice why = json_get_text(*reply, "error");
+    return cli_str(cli_format("/healthz answers %s; %.*s", error,
+                              CLI_S(why.len > 0 ? why : SLICE_LIT("the server's log says why"))));
+}
+
+/* Returns the reply that lists the problems, or an empty slice. A user may lack the right to ask. */
+static slice request_problems(void)
+{
+    struct nats_message m;
+    int64_t deadline = connection_deadline(), soon = cli_now() + CLI_SECOND;
+    if (!connection_is_logged_in())
+        return SLICE_EMPTY;
+    connection_expect_denial(true);
+    bool has_reply =
+        connection_request(SLICE_LIT("$SYS.REQ.USER.INFO"), SLICE_EMPTY, SLICE_LIT(USER_INFO_WITH_PROBLEMS),
+                           &m, soon < deadline ? soon : deadline);
+    return has_reply && m.status == 0 ? m.payload : SLICE_EMPTY;
+}
+
+/* They go to standard error, so that scripts can still compare the output with "ok". */
+static void print_problems(slice reply)
+{
+    for (struct json_walk w = json_walk_of(json_get(reply, "midge_problems")); json_next(&w);)
+        cli_note("%.*s %.*s: %.*s %.*s", CLI_S(json_get_text(w.value, "severity")),
+                 CLI_S(json_get_text(w.value, "name")), CLI_S(json_get_text(w.value, "text")),
+                 CLI_S(json_get_text(w.value, "advice")));
 }
 
 /* Without credentials a server that wants some can show only its INFO. */
@@ -81,8 +126,13 @@ void run_health(void)
     for (int64_t end = cli_now() + flag_number("wait", 0);; cli_sleep(RETRY_PAUSE)) {
         struct arena *outer = cli_scope_begin();
         enum cli_exit code = CLI_FAILED;
-        const char *why = http ? check_monitoring(url, &code) : check_client_port(&code);
-        if (why != NULL && cli_now() >= end)
+        slice reply = SLICE_EMPTY;
+        bool is_last = cli_now() >= end;
+        const char *why = http ? check_monitoring(url, is_last, &code, &reply) : check_client_port(&code);
+        is_last = is_last || cli_now() >= end;
+        if (why != NULL ? is_last && code == CLI_FAILED : !flag_on("quiet"))
+            print_problems(http ? reply : request_problems());
+        if (why != NULL && is_last)
             cli_fail(code, "not healthy: %s", why);
         cli_scope_end(outer);
         if (why == NULL)

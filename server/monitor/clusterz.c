@@ -4,7 +4,7 @@
  * consumers there are. docs/monitoring.md lists the parameters. */
 #include "base/container_of.h"
 #include "server/monitor/history.h"
-#include "server/monitor/problems.h"
+#include "server/monitor/survey_problems.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -219,7 +219,7 @@ static void write_clusterz(void *ctx)
     put_time(w, "time", z->survey->time);
     codec_json_put_int(w, "age_ms", (z->now - z->survey->at) / 1000000);
     codec_json_key(w, SLICE_LIT("problems"));
-    problems_write(w, z->survey);
+    survey_write_problems(w, z->survey);
     put_totals(w, z->survey);
     put_servers(w, z->survey);
     if (z->list != NO_LIST)

@@ -1,13 +1,11 @@
-/* Is the server well? docs/spec/monitoring-events.md, section 16. */
+/* /healthz: docs/spec/monitoring-events.md, section 16. A check is a scan for problems (problem_scan.h). The
+ * table of problems says which findings fail it, and this file words them as the Go server does. */
 #include "server/monitor/view_request.h"
 
-#include "account/loader.h"
-#include "base/container_of.h"
-#include "jetstream/raft_groups/manager.h"
+#include "base/hash.h"
+#include "base/size.h"
 #include "jetstream/node/view.h"
-#include "jetstream/stream/tiering.h"
-#include "server/monitor/stall.h"
-#include "server/oidc/key_service.h"
+#include "server/monitor/problem_text.h"
 #include <midge/quote.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,7 +13,10 @@
 struct healthz_options {
     bool js_enabled, js_enabled_only, js_server_only, js_meta_only, details;
     slice account, stream, consumer;
+    int64_t items; /* of each problem that are listed; if it is given, so is an empty list */
 };
+
+#define ITEMS_DEFAULT 10
 
 #define ROW(member, key, type) CODEC_JSON_FIELD(struct healthz_options, member, key, type, 0)
 
@@ -28,6 +29,7 @@ static const struct codec_json_field rows[] = {
     ROW(stream, "stream", CODEC_JSON_T_STRING),
     ROW(consumer, "consumer", CODEC_JSON_T_STRING),
     ROW(details, "details", CODEC_JSON_T_BOOL),
+    ROW(items, "midge_items", CODEC_JSON_T_INT),
 };
 static const struct codec_json_table table =
     CODEC_JSON_TABLE("server.HealthzEventOptions", struct healthz_options, rows);
@@ -40,6 +42,7 @@ static void read_query(struct query *q, void *into)
     o->js_server_only = query_bool(q, "js-server-only");
     o->js_meta_only = query_bool(q, "js-meta-only");
     o->details = query_bool(q, "details");
+    o->items = query_int(q, "midge_items");
     o->account = query_string(q, "account");
     o->stream = query_string(q, "stream");
     o->consumer = query_string(q, "consumer");
@@ -52,10 +55,14 @@ static const struct view_option_parser options = {.table = &table, .query = read
 struct trouble {
     int status; /* 200: none */
     const char *type, *text;
-    slice list;    /* elements of "errors" that are JSON already; empty: it is the only one */
-    size_t count;  /* of them */
-    slice warning; /* does not affect the status */
+    slice list;          /* elements of "errors" that are JSON already; empty: it is the only one */
+    size_t count;        /* of them */
+    slice warning;       /* does not affect the status */
+    bool lists_problems; /* The check was a whole scan. */
 };
+
+static const struct trouble not_ready = {
+    .status = 500, .type = "CONNECTION", .text = "failed to be ready for connections after 1ms: server"};
 
 bool healthz_ok(const struct monitor *m)
 {
@@ -71,9 +78,7 @@ static struct trouble judge(const struct view_request *a, const struct healthz_o
     } else if (o->consumer.len > 0 && o->stream.len == 0) {
         t.text = "\"stream\" must not be empty when checking consumer health";
     } else if (!healthz_ok(a->monitor)) {
-        t.status = 500;
-        t.type = "CONNECTION";
-        t.text = "failed to be ready for connections after 1ms: server";
+        t = not_ready;
     } else if (a->monitor->jetstream != NULL && !o->js_server_only &&
                js_view_volume_error(a->monitor->jetstream) != NULL) {
         t = (struct trouble){
@@ -108,34 +113,34 @@ static void put_trouble(struct codec_json_writer *w, const struct trouble *t, co
     codec_json_array_end(w);
 }
 
+/* The Go server's line. A start, a stop or an election fails checks too, and is no reason for a warning. */
 static void log_trouble(const struct view_request *a, const struct trouble *t, bool details)
 {
+    struct monitor *m = a->monitor;
     char text[TROUBLE_MAX + 256];
     struct codec_out out = codec_out_on(text, sizeof text - 1);
     codec_quote(&out, slice_str(t->text));
     text[codec_out_ok(&out) ? out.len : 0] = '\0';
     if (details)
-        log_wrn(a->monitor->config.host->log, "Healthcheck failed: %zu errors", t->count > 0 ? t->count : 1);
-    else
-        log_wrn(a->monitor->config.host->log, "Healthcheck failed: %s", text);
+        snprintf(text, sizeof text, "%zu errors", t->count > 0 ? t->count : 1);
+    uint64_t hash = hash_bytes(slice_str(text), 0) | 1;
+    bool is_problem = t->status < 500 || (t->status == 503 && problem_book_fails_probe(&m->problems.book));
+    bool is_news = is_problem && atomic_exchange(&m->logged_trouble, hash) != hash;
+    log_at(m->config.host->log, is_news ? LOG_WRN : LOG_DBG, "Healthcheck failed: %s", text);
 }
 
-/* An issuer's outage hits all servers at once, so it must not take them out of service. The cause stays in
- * the log, because probes need no password. */
-static void warn_of_issuer(void *ctx, const struct oidc_issuer_status *status)
+static struct problem_filter filter_of(const struct healthz_options *o)
 {
-    if (status->problem != NULL)
-        *(slice *)ctx = SLICE_LIT("The keys of an OIDC issuer cannot be fetched");
+    return (struct problem_filter){.account = o->account, .stream = o->stream};
 }
 
-static void put_warnings(struct view_request *a, slice first)
+static void put_warning(struct view_request *a, const struct healthz_options *o, const struct trouble *t)
 {
-    char text[TROUBLE_MAX + 64];
-    slice second = SLICE_EMPTY;
-    oidc_service_each(a->monitor->config.host->oidc_keys, warn_of_issuer, &second);
-    snprintf(text, sizeof text, "%.*s%s%.*s", LOG_SLICE(first), first.len > 0 && second.len > 0 ? "; " : "",
-             LOG_SLICE(second));
-    put_string_if(&a->json, "midge_warning", slice_str(text));
+    const struct problem_filter filter = filter_of(o);
+    char text[PROBLEM_TEXT_MAX];
+    bool needs_one = t->warning.len == 0 && t->status == 200 && t->lists_problems;
+    put_string_if(&a->json, "midge_warning",
+                  needs_one ? problem_book_worst(&a->monitor->problems.book, &filter, text) : t->warning);
 }
 
 static void answer(struct view_request *a, const struct healthz_options *o, const struct trouble *t)
@@ -151,40 +156,46 @@ static void answer(struct view_request *a, const struct healthz_options *o, cons
     codec_json_put_string(w, "status", slice_str(status));
     if (a->form == MONITOR_JSON) /* else the status line has it */
         codec_json_put_int(w, "status_code", t->status);
-    put_warnings(a, t->warning);
+    put_warning(a, o, t);
     if (!ok) {
         put_trouble(w, t, o);
         log_trouble(a, t, o->details);
+    } else if (t->lists_problems) {
+        atomic_store(&a->monitor->logged_trouble, 0);
     }
+    const struct problem_filter filter = filter_of(o);
+    if (t->lists_problems || o->items > 0)
+        problem_book_write(&a->monitor->problems.book, w, accounts_now(&a->monitor->config.host->accounts),
+                           &filter, o->items > 0 ? size_clamp(o->items) : ITEMS_DEFAULT, o->items > 0);
     codec_json_object_end(w);
     a->status = t->status;
     view_end(a, a->home);
 }
 
-/* ---- the cluster's JetStream; streams, and one account, stream or consumer ---- */
+/* ---- the findings ---- */
 
-/* On its way to the loop that knows them, and back. */
+/* It goes from loop to loop with its scan. */
 struct search {
-    struct net_task task; /* first */
     struct view_request *ask;
-    struct net_loop *home;          /* the API loop */
-    struct healthz_options options; /* whose texts are the question's */
+    struct healthz_options options; /* whose texts are the request's */
+    enum problem_depth depth;
+    bool is_clustered, has_failing_issuer;
     enum js_view_missing missing;
-    const char *trouble;       /* of the meta group; NULL: none */
-    unsigned looked_at;        /* loops, for what is behind its group */
-    size_t ill;                /* streams and consumers */
-    char text[JS_HEALTH_TEXT]; /* `trouble` may lie here */
+    size_t ill;                /* accounts, streams and consumers */
+    char trouble[TROUBLE_MAX]; /* of JetStream as a whole; empty: none */
     char first[TROUBLE_MAX], warning[TROUBLE_MAX];
     struct codec_out list;
 };
 
-static void note(struct search *s, const struct js_view_name *n, const char *text)
+static bool is_selected(const struct healthz_options *o, const struct finding *f)
 {
-    const struct healthz_options *o = &s->options;
-    if ((o->account.len > 0 && !slice_eq(o->account, n->account)) ||
-        (o->stream.len > 0 && n->stream.len > 0 && !slice_eq(o->stream, n->stream)) ||
-        (o->consumer.len > 0 && n->consumer.len > 0 && !slice_eq(o->consumer, n->consumer)))
-        return;
+    return (o->account.len == 0 || slice_eq(o->account, f->account)) &&
+           (o->stream.len == 0 || f->stream.len == 0 || slice_eq(o->stream, f->stream)) &&
+           (o->consumer.len == 0 || f->consumer.len == 0 || slice_eq(o->consumer, f->consumer));
+}
+
+static void note(struct search *s, const struct finding *n, const char *text)
+{
     if (s->ill++ == 0)
         snprintf(s->first, sizeof s->first, "%s", text);
     else
@@ -202,61 +213,60 @@ static void note(struct search *s, const struct js_view_name *n, const char *tex
     codec_json_object_end(&w);
 }
 
-static void note_lost(void *ctx, slice account, slice stream)
+/* Words the finding of an account, stream or consumer. */
+static void describe(const struct search *s, const struct finding *f, bool fails, char text[TROUBLE_MAX])
 {
-    char text[TROUBLE_MAX];
-    const struct search *s = ctx;
-    bool early = js_view_is_recovering(s->ask->monitor->jetstream);
-    snprintf(text, sizeof text, "JetStream stream '%.*s > %.*s' %s", (int)account.len,
-             (const char *)account.ptr, (int)stream.len, (const char *)stream.ptr,
-             early ? "is not recovered yet" : "could not be recovered");
-    note(ctx, &(struct js_view_name){.account = account, .stream = stream}, text);
+    bool is_consumer = f->consumer.len > 0;
+    if (f->stream.len > 0)
+        snprintf(text, TROUBLE_MAX, "JetStream %s '%.*s > %.*s%s%.*s' %s%.*s",
+                 is_consumer ? "consumer" : "stream", LOG_SLICE(f->account), LOG_SLICE(f->stream),
+                 is_consumer ? " > " : "", LOG_SLICE(f->consumer),
+                 problem_table[f->problem].probe == PROBE_FAILS_NAMED && !f->is_predicate ? "is offline: "
+                 : s->is_clustered && !f->is_predicate                                    ? "is not current: "
+                                                                                          : "",
+                 LOG_SLICE(f->detail));
+    else if (fails && s->is_clustered && f->problem == PROBLEM_ACCOUNT_MISSING)
+        snprintf(text, TROUBLE_MAX, "JetStream can not lookup account \"%.*s\": account missing",
+                 LOG_SLICE(f->account));
+    else
+        snprintf(text, TROUBLE_MAX, "JetStream account '%.*s' %.*s", LOG_SLICE(f->account),
+                 LOG_SLICE(f->detail));
 }
 
-static void note_behind(void *ctx, const struct js_view_name *n, const char *why)
+/* What a restart cannot cure, or what hits all servers at once, must not take this one out of service. It
+ * fails only a check that names the account or stream. */
+static void take(void *ctx, const struct finding *f)
 {
-    char text[TROUBLE_MAX];
-    const struct search *s = ctx;
-    bool consumer = n->consumer.len > 0, clustered = js_node_cluster(s->ask->monitor->jetstream) != NULL;
-    snprintf(text, sizeof text, "JetStream %s '%.*s > %.*s%s%.*s' %s%s", consumer ? "consumer" : "stream",
-             (int)n->account.len, (const char *)n->account.ptr, (int)n->stream.len,
-             (const char *)n->stream.ptr, consumer ? " > " : "", (int)n->consumer.len,
-             (const char *)slice_ptr(n->consumer), clustered ? "is not current: " : "", why);
-    note(ctx, n, text);
-}
-
-static bool jwt_denies_jetstream(const struct accounts_ref *accounts, slice name)
-{
-    const struct account_jetstream *js = accounts_jetstream_of(accounts_now(accounts), name);
-    return js != NULL && !js->enabled && accounts_can_load(accounts, name);
-}
-
-static void note_absent(void *ctx, slice account, slice stream, const char *why)
-{
-    char text[TROUBLE_MAX];
     struct search *s = ctx;
-    const struct js_view_name name = {.account = account, .stream = stream};
-    bool clustered = js_node_cluster(s->ask->monitor->jetstream) != NULL;
-    const struct accounts_ref *accounts = &s->ask->monitor->config.host->accounts;
-    bool withdrawn =
-        stream.len == 0 ? accounts_is_gone(accounts, account) : jwt_denies_jetstream(accounts, account);
-    if (withdrawn && s->options.account.len == 0) {
-        /* One deleted, expired or suspended account must not take every server out of service. */
-        snprintf(s->warning, sizeof s->warning, "JetStream account '%.*s' has streams, but no valid JWT%s",
-                 LOG_SLICE(account), stream.len == 0 ? "" : " that grants storage");
-    } else if (stream.len == 0) {
-        snprintf(text, sizeof text,
-                 clustered ? "JetStream can not lookup account \"%.*s\": account missing"
-                           : "JetStream account '%.*s' could not be resolved",
-                 LOG_SLICE(account));
-        note(ctx, &name, text);
-    } else if (clustered) {
-        snprintf(text, sizeof text, "stream not found%s%s", why != NULL ? ": " : "", why != NULL ? why : "");
-        note_behind(ctx, &name, text);
-    } else {
-        note_lost(ctx, account, stream);
+    const struct healthz_options *o = &s->options;
+    const struct problem_row *row = &problem_table[f->problem];
+    char text[TROUBLE_MAX];
+    if (row->probe == PROBE_PASSES || f->passes_probe || s->missing != JS_VIEW_ALL_THERE)
+        return;
+    if (f->problem == PROBLEM_OIDC_ISSUER_FAILING) {
+        s->has_failing_issuer = true;
+    } else if (f->problem == PROBLEM_TIER_UNUSABLE) {
+        if (s->warning[0] == '\0')
+            snprintf(s->warning, sizeof s->warning, "JetStream tier cannot be used: %.*s",
+                     LOG_SLICE(f->detail));
+    } else if (row->scope < PROBLEM_OF_ACCOUNT) {
+        snprintf(s->trouble, sizeof s->trouble, "%.*s", LOG_SLICE(f->detail));
+    } else if (is_selected(o, f)) {
+        bool is_named = (f->stream.len > 0 ? o->stream : o->account).len > 0;
+        bool fails = row->probe == PROBE_FAILS || is_named;
+        describe(s, f, fails, fails ? text : s->warning);
+        if (fails)
+            note(s, f, text);
     }
 }
+
+static void look_for_missing(void *ctx, const struct js_node *node)
+{
+    struct search *s = ctx;
+    s->missing = js_view_missing(node, s->options.account, s->options.stream, s->options.consumer);
+}
+
+/* ---- the result ---- */
 
 static void answer_ill(struct search *s)
 {
@@ -264,7 +274,8 @@ static void answer_ill(struct search *s)
                               .type = "STREAM",
                               .text = s->first,
                               .list = codec_out_ok(&s->list) ? codec_out_slice(&s->list) : SLICE_EMPTY,
-                              .count = s->ill};
+                              .count = s->ill,
+                              .lists_problems = true};
     answer(s->ask, &s->options, &t);
 }
 
@@ -275,7 +286,8 @@ static void answer_missing(struct search *s)
     struct codec_out out = codec_out_on(text, sizeof text - 1);
     struct trouble t = {.status = s->missing == JS_VIEW_ALL_THERE ? 200 : 404,
                         .text = text,
-                        .warning = slice_str(s->warning)};
+                        .warning = slice_str(s->warning),
+                        .lists_problems = s->depth == SCAN_ALL && s->missing == JS_VIEW_ALL_THERE};
     if (s->missing == JS_VIEW_NO_ACCOUNT) {
         t.type = "ACCOUNT";
         codec_out_put(&out, SLICE_LIT("JetStream account "));
@@ -299,13 +311,19 @@ static void answer_missing(struct search *s)
     answer(s->ask, o, &t);
 }
 
-static void on_found(struct net_task *task, struct net_loop *l)
+static void on_scanned(void *ctx, bool is_complete)
 {
-    struct search *s = CONTAINER_OF(task, struct search, task);
-    const struct trouble meta = {.status = 503, .type = "JETSTREAM", .text = s->trouble};
-    (void)l;
-    if (s->trouble != NULL)
-        answer(s->ask, &s->options, &meta);
+    struct search *s = ctx;
+    const struct trouble whole = {
+        .status = 503, .type = "JETSTREAM", .text = s->trouble, .lists_problems = s->depth == SCAN_ALL};
+    size_t len = strlen(s->warning);
+    if (s->has_failing_issuer)
+        snprintf(s->warning + len, sizeof s->warning - len, "%sThe keys of an OIDC issuer cannot be fetched",
+                 len > 0 ? "; " : "");
+    if (!is_complete)
+        answer(s->ask, &s->options, &not_ready);
+    else if (s->trouble[0] != '\0')
+        answer(s->ask, &s->options, &whole);
     else if (s->ill > 0)
         answer_ill(s);
     else
@@ -314,96 +332,35 @@ static void on_found(struct net_task *task, struct net_loop *l)
     free(s);
 }
 
-/* An outage of the tier hits all servers at once, and they still accept publishes. So it fails only a check
- * that names the stream, and not the probe that would take the server out of service. */
-static void look_at_tiers(struct search *s, struct net_loop *l)
-{
-    struct js_node *node = s->ask->monitor->jetstream;
-    const struct healthz_options *o = &s->options;
-    struct js_view_walk walk;
-    struct js_stream_view v;
-    struct tier_service_stats stats;
-    js_view_begin(node, l, &walk);
-    for (struct hosted_stream *h; (h = js_view_next(&walk)) != NULL;) {
-        js_view_stream(h, &v);
-        bool selected = (o->account.len == 0 || slice_eq(o->account, v.account)) &&
-                        (o->stream.len == 0 || slice_eq(o->stream, v.name));
-        const char *why = selected ? stream_tier_trouble(v.engine) : NULL;
-        if (why == NULL)
-            continue;
-        snprintf(s->warning, sizeof s->warning, "JetStream stream '%.*s > %.*s' %s", LOG_SLICE(v.account),
-                 LOG_SLICE(v.name), why);
-        if (o->stream.len > 0)
-            note(s, &(struct js_view_name){.account = v.account, .stream = v.name}, s->warning);
-    }
-    js_view_end(node, l, &walk);
-    tier_service_stats(js_view_options(node)->tier, &stats);
-    if (s->warning[0] == '\0' && stats.check.text[0] != '\0')
-        snprintf(s->warning, sizeof s->warning, "JetStream tier cannot be used: %s", stats.check.text);
-}
-
-/* From loop to loop. */
-static void look_for_ill(struct net_task *task, struct net_loop *l)
-{
-    struct search *s = CONTAINER_OF(task, struct search, task);
-    struct net_loops *loops = l->group;
-    js_view_unhealthy(s->ask->monitor->jetstream, l, note_behind, s);
-    look_at_tiers(s, l);
-    s->looked_at++;
-    if (s->looked_at == loops->count)
-        task->fn = on_found;
-    net_post(s->looked_at < loops->count ? &loops->loops[s->looked_at] : s->ask->home, task);
-}
-
-static void search(struct net_task *task, struct net_loop *l)
-{
-    struct search *s = CONTAINER_OF(task, struct search, task);
-    const struct healthz_options *o = &s->options;
-    const struct js_cluster *c = js_node_cluster(s->ask->monitor->jetstream);
-    s->trouble = js_view_member_error(s->ask->monitor->jetstream, s->text);
-    if (s->trouble == NULL)
-        s->trouble = js_view_adoption(s->ask->monitor->jetstream);
-    if (!o->js_meta_only || c == NULL) {
-        js_view_unrecovered(s->ask->monitor->jetstream, note_lost, s);
-        js_view_absent(s->ask->monitor->jetstream, note_absent, s);
-        s->missing = js_view_missing(s->ask->monitor->jetstream, o->account, o->stream, o->consumer);
-    }
-    bool all = s->trouble == NULL && (c == NULL || !o->js_meta_only) && s->missing == JS_VIEW_ALL_THERE;
-    task->fn = all ? look_for_ill : on_found;
-    net_post(all ? &l->group->loops[0] : s->ask->home, task);
-}
-
-static void begin_search(struct view_request *a)
-{
-    struct search *s = a->view_options;
-    net_post(s->home, &s->task);
-}
-
-static void report_stall(struct view_request *a)
-{
-    struct search *s = a->view_options;
-    s->trouble = STALL_TEXT;
-    on_found(&s->task, a->home);
-}
-
 void view_healthz(struct view_request *a)
 {
     struct healthz_options o = {.details = false};
-    const struct monitor *m = a->monitor;
+    const struct js_node *node = a->monitor->jetstream;
     view_count_request(a, MONITOR_HEALTHZ);
     if (!view_read_options(a, &options, &o))
         return;
     if (o.js_enabled && a->form == MONITOR_QUERY)
-        log_wrn(m->config.host->log, "Healthcheck: js-enabled deprecated, use js-enabled-only instead");
-    struct trouble t = judge(a, &o);
-    bool streams = m->jetstream != NULL && !o.js_enabled && !o.js_enabled_only && !o.js_server_only;
-    struct search *s = t.status != 200 || !streams ? NULL : malloc(sizeof *s);
-    if (s == NULL) {
+        log_wrn(a->monitor->config.host->log,
+                "Healthcheck: js-enabled deprecated, use js-enabled-only instead");
+    const struct trouble t = judge(a, &o);
+    if (t.status != 200) {
         answer(a, &o, &t);
         return;
     }
-    *s = (struct search){.task.fn = search, .ask = a, .options = o, .list = {.grow = delivery_text_grow}};
-    s->home = js_view_api_loop(m->jetstream);
-    a->view_options = s;
-    stall_check(a, o.js_meta_only ? STALL_API_LOOP : STALL_ALL_LOOPS, begin_search, report_stall);
+    bool is_clustered = node != NULL && js_node_cluster(node) != NULL;
+    enum problem_depth depth = o.js_enabled || o.js_enabled_only || o.js_server_only ? SCAN_SERVER
+                               : o.js_meta_only && is_clustered                      ? SCAN_MEMBER
+                                                                                     : SCAN_ALL;
+    struct search *s = malloc(sizeof *s);
+    if (s != NULL)
+        *s = (struct search){.ask = a,
+                             .options = o,
+                             .depth = depth,
+                             .is_clustered = is_clustered,
+                             .list = {.grow = delivery_text_grow}};
+    const struct problem_observer observer = {depth, {take, s}, look_for_missing, on_scanned, a->home};
+    if (s == NULL || !problem_scan(a->monitor, &observer)) {
+        free(s);
+        view_fail(a, a->home, 500, "out of memory");
+    }
 }

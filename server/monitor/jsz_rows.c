@@ -30,7 +30,8 @@ ROW_TABLE(dead_letter, ROW_NUMBER(dead_letter_row, pending, "pending"),
           ROW_STRING(dead_letter_row, error, "error"));
 
 ROW_TABLE(consumer_config, ROW_STRING(consumer_config_row, description, "description"),
-          ROW_NUMBER(consumer_config_row, max_ack_pending, "max_ack_pending"));
+          ROW_NUMBER(consumer_config_row, max_ack_pending, "max_ack_pending"),
+          ROW_NUMBER(consumer_config_row, ack_wait, "ack_wait"));
 
 ROW_TABLE(consumer, ROW_STRING(consumer_row, name, "name"), ROW_STRING(consumer_row, created, "created"),
           ROW_RAW(consumer_row, config, "config"), ROW_FLAG(consumer_row, paused, "paused"),
@@ -70,7 +71,7 @@ ROW_TABLE(state, ROW_NUMBER(state_row, messages, "messages"), ROW_NUMBER(state_r
 ROW_TABLE(stream_config, ROW_NUMBER(stream_config_row, max_messages, "max_msgs"),
           ROW_NUMBER(stream_config_row, max_bytes, "max_bytes"),
           ROW_STRING(stream_config_row, storage, "storage"),
-          ROW_STRING(stream_config_row, discard, "discard"));
+          ROW_STRING(stream_config_row, discard, "discard"), ROW_FLAG(stream_config_row, sealed, "sealed"));
 
 ROW_TABLE(stream, ROW_STRING(stream_row, name, "name"),
           ROW_STRING(stream_row, raft_group, "stream_raft_group"),

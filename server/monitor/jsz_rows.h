@@ -47,7 +47,7 @@ struct dead_letter_row {
 
 struct consumer_config_row {
     slice description;
-    double max_ack_pending;
+    double max_ack_pending, ack_wait;
 };
 
 struct consumer_row {
@@ -101,6 +101,7 @@ struct state_row {
 struct stream_config_row {
     double max_messages, max_bytes;
     slice storage, discard;
+    bool sealed;
 };
 
 struct stream_row {

@@ -8,6 +8,7 @@
 #include "server/oidc/key_service.h"
 
 #include "base/arena.h"
+#include "fabric/view.h"
 #include "base/float_text.h"
 #include "server/monitor/stall.h"
 #include "base/descriptors.h"
@@ -260,13 +261,19 @@ static void put_issuer(void *ctx, const struct oidc_issuer_status *status)
 
 /* ---- a scrape ---- */
 
+static void put_health(const struct metrics *m, slice json)
+{
+    metrics_put_healthz(m, json);
+    metrics_put_problems(m, json);
+}
+
 static const struct {
     enum monitor_view view;
     void (*put)(const struct metrics *m, slice json);
     const char *options;
 } views[] = {
     {MONITOR_VARZ, metrics_put_varz, ""},
-    {MONITOR_HEALTHZ, metrics_put_healthz, ""},
+    {MONITOR_HEALTHZ, put_health, "{\"midge_items\":100}"},
     {MONITOR_CONNZ, metrics_put_connz, ""},
     {MONITOR_ROUTEZ, metrics_put_routez, ""},
     {MONITOR_HEALTHZ, metrics_put_probe, "{\"js-server-only\":true}"},
@@ -413,15 +420,18 @@ static void scrape(struct view_request *a, const char *trailer)
     if (name != NULL) {
         const struct client_settings *settings = client_settings(a->monitor->config.host);
         slice id = slice_str(a->monitor->config.identity->id);
+        char cluster[256];
+        fabric_cluster_name(a->monitor->fabric, cluster, sizeof cluster);
         memcpy(name, slice_ptr(prefix), prefix.len);
         name[prefix.len] = '\0';
-        *s = (struct scrape){.arena = arena,
-                             .ask = a,
-                             .server = {&a->text, prefix.len > 0 ? name : "gnatsd", id},
-                             .jetstream = {&a->text, prefix.len > 0 ? name : "jetstream", id},
-                             .server_name = arena_copy(arena, settings->info.server_name),
-                             .domain = arena_copy(arena, view_server_options(a)->jetstream.domain),
-                             .trailer = trailer};
+        *s = (struct scrape){
+            .arena = arena,
+            .ask = a,
+            .server = {&a->text, prefix.len > 0 ? name : "gnatsd", id, arena_copy(arena, slice_str(cluster))},
+            .jetstream = {&a->text, prefix.len > 0 ? name : "jetstream", id, SLICE_EMPTY},
+            .server_name = arena_copy(arena, settings->info.server_name),
+            .domain = arena_copy(arena, view_server_options(a)->jetstream.domain),
+            .trailer = trailer};
     }
     if (name == NULL || arena_failed(arena)) {
         arena_free(arena);

@@ -13,7 +13,7 @@
 struct metrics {
     struct text *text;
     const char *prefix; /* of every name, without the underscore */
-    slice server_id;
+    slice server_id, cluster;
 };
 
 /* ---- metrics_text.c ---- */
@@ -40,6 +40,10 @@ void metrics_put_leafz(const struct metrics *m, slice json);
 void metrics_put_gatewayz(const struct metrics *m, slice json);
 /* /healthz?js-server-only=true, which equals /healthz?js-enabled-only=true */
 void metrics_put_probe(const struct metrics *m, slice json);
+
+/* ---- metrics_problems.c [job] ---- */
+
+void metrics_put_problems(const struct metrics *m, slice healthz);
 
 /* ---- metrics_links.c [job]: a set of series for each leaf node and gateway connection ---- */
 

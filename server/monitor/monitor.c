@@ -285,6 +285,7 @@ static bool make_tls(struct monitor *m, const struct options *o, char err[SETTIN
 bool monitor_listen(struct monitor *m)
 {
     const struct options *o = options_of(m);
+    problem_watch_start(m);
     if (!profiling_listen(m, take_tls))
         return false;
     if (o->http_port == 0 && o->https_port == 0)
@@ -317,6 +318,7 @@ void monitor_close(struct monitor *m)
         http_server_close(m->http);
     if (m->profiling != NULL)
         http_server_close(m->profiling);
+    problem_watch_stop(m);
     history_stop(m->history);
     surveyor_stop(m->surveyor);
 }
@@ -363,6 +365,19 @@ void monitor_loop_stop(struct monitor *m, struct net_loop *l)
     stepper_end(&m->stepper[l->slot]);
 }
 
+void monitor_put_problems(struct monitor *m, struct codec_json_writer *w, slice account)
+{
+    const struct accounts *accounts = accounts_now(&m->config.host->accounts);
+    const struct account *system = accounts_system(accounts);
+    struct problem_filter filter = {.account = account, .of_server = PROBLEMS_OF_SERVER_HIDDEN};
+    if (system != NULL && slice_eq(account, system->name))
+        filter = (struct problem_filter){.of_server = PROBLEMS_OF_SERVER_SHOWN};
+    else if (slice_eq_str(account, "$G"))
+        filter.of_server = PROBLEMS_OF_SERVER_UNEXPLAINED;
+    if (account.len > 0)
+        problem_book_write(&m->problems.book, w, accounts, &filter, 0, true);
+}
+
 void monitor_reload_failed(struct monitor *m)
 {
     atomic_store(&m->reload_failed, true);
@@ -392,6 +407,7 @@ struct monitor *monitor_new(const struct monitor_config *config)
         return NULL;
     pthread_mutex_init(&m->lock, NULL);
     access_init(&m->access);
+    problem_book_init(&m->problems.book);
     m->config = *config;
     struct env *env = config->host->env;
     m->start = env_wall_ns(env);
@@ -417,6 +433,7 @@ void monitor_free(struct monitor *m)
     history_free(m->history);
     surveyor_free(m->surveyor);
     access_destroy(&m->access);
+    problem_book_destroy(&m->problems.book);
     net_tls_context_drop(m->tls);
     pthread_mutex_destroy(&m->lock);
     arena_free(m->arena);

@@ -55,10 +55,10 @@ const struct fabric *monitor_peers(const struct monitor *m);
  * work. */
 void monitor_loop_start(struct monitor *m, struct net_loop *l);
 void monitor_loop_stop(struct monitor *m, struct net_loop *l);
-/* [first loop] Opens the HTTP or HTTPS port and the profiling port, as far as they are configured. Returns
- * false after logging a fatal error. */
+/* [first loop] Starts looking for problems, and opens the HTTP or HTTPS port and the profiling port, as far
+ * as they are configured. Returns false after logging a fatal error. */
 bool monitor_listen(struct monitor *m);
-/* [first loop] Closes the listeners, and stops the history and the surveyor. */
+/* [first loop] Closes the listeners, and stops the history, the surveyor and the search for problems. */
 void monitor_close(struct monitor *m);
 /* Frees the monitor after the loops have ended. NULL is allowed. */
 void monitor_free(struct monitor *m);
@@ -67,6 +67,11 @@ struct options;
 void monitor_reloaded(struct monitor *m, const struct options *o);
 /* [any] Shows a failed reload in /varz until the next monitor_reloaded. */
 void monitor_reload_failed(struct monitor *m);
+struct codec_json_writer;
+/* [any loop] Writes the member `midge_problems` with the problems that the users of an account may see. The
+ * system account sees all, and any other its own. The global account also sees the server's, without their
+ * causes. */
+void monitor_put_problems(struct monitor *m, struct codec_json_writer *w, slice account);
 /* [any] Return the bound monitoring port and profiling port, or 0 if there is none. */
 int monitor_port(const struct monitor *m);
 int monitor_profiling_port(const struct monitor *m);

@@ -64,6 +64,7 @@ const char *survey_state_name(enum survey_state state)
         [SURVEY_TIER_FAILING] = "tier_failing",
         [SURVEY_STALLED] = "stalled",
         [SURVEY_LOOK_AHEAD_FULL] = "look_ahead_full",
+        [SURVEY_KEY_STOPPED] = "key_stopped",
         [SURVEY_DEAD_LETTERS_FAILING] = "dead_letters_failing",
         [SURVEY_DEGRADED] = "degraded",
         [SURVEY_UNHEALTHY] = "unhealthy",
@@ -285,7 +286,7 @@ static void start_querying(void *ctx)
         if (!survey->servers[i].queried)
             continue;
         send_request(s, i, SURVEY_VARZ, SLICE_EMPTY);
-        send_request(s, i, SURVEY_HEALTHZ, SLICE_EMPTY);
+        send_request(s, i, SURVEY_HEALTHZ, SLICE_LIT("{\"midge_items\":1000}"));
         if (survey->servers[i].requested != SURVEY_NOTHING)
             send_request(s, i, SURVEY_JSZ, jsz_options(survey, survey->servers[i].requested));
     }

@@ -37,6 +37,7 @@ enum survey_state {
     SURVEY_UNREAD,
     SURVEY_STALLED,
     SURVEY_LOOK_AHEAD_FULL,
+    SURVEY_KEY_STOPPED,
     SURVEY_DEAD_LETTERS_FAILING,
     SURVEY_NOT_COPYING,
     SURVEY_TIER_FAILING,
@@ -128,6 +129,7 @@ struct survey_server {
     bool member;    /* of the meta group */
     bool jetstream; /* it runs JetStream in this domain, perhaps without being a member yet */
     bool queried;
+    bool names_problems; /* Its health check has listed them, so its numbers are not judged. */
     enum survey_detail requested, reported;
 };
 
@@ -149,9 +151,13 @@ struct survey {
     slice meta_leader;
     size_t meta_size, meta_quorum, meta_online;
     struct survey_list accounts, streams, consumers;
+    struct survey_problem *problems; /* survey_problems.h */
+    size_t problem_count, problem_room;
 };
 
 const char *survey_state_name(enum survey_state state);
+/* Returns the state that the problem gives an item, or SURVEY_OK. */
+enum survey_state survey_state_of(enum problem);
 /* [any] NULL is allowed. */
 void survey_drop(struct survey *s);
 

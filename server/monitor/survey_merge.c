@@ -2,9 +2,11 @@
  *
  * Every mention of an item is a sighting. Sorted, the sightings of an item are adjacent, an account comes
  * before its streams, and a stream before its consumers. Numbers are the leader's: a follower does not know a
- * consumer's backlog, nor how far the other followers are. */
+ * consumer's backlog, nor how far the other followers are. A report is judged here only if its server does
+ * not name its own problems (survey_problems.h). */
 #include "server/monitor/jsz_rows.h"
 #include "server/monitor/survey_private.h"
+#include "server/monitor/survey_problems.h"
 
 #include "base/arena.h"
 #include "jetstream/config/js_time.h"
@@ -13,10 +15,7 @@
 #include <math.h>
 #include <stdlib.h>
 
-#define STARTING_NS   INT64_C(10000000000) /* a younger group may still be electing its leader */
-#define LAGGING_FROM  10000                /* messages behind an origin */
-#define STALL_SECONDS 30                   /* without an ack, at max_ack_pending */
-#define FULL_SHARE    0.9
+#define STARTING_NS INT64_C(10000000000) /* a younger group may still be electing its leader */
 
 /* Exactly one of the four pointers is set. */
 struct sighting {
@@ -127,6 +126,18 @@ static struct evidence weigh(const struct survey *survey, const struct sighting 
 static void worsen(struct survey_item *item, enum survey_state state)
 {
     item->state = state > item->state ? state : item->state;
+}
+
+/* Gives the item a problem, and with it that problem's state. */
+static void add_problem(struct survey *s, const struct survey_item *item, enum problem problem, slice detail)
+{
+    enum problem_scope scope = problem_table[problem].scope;
+    survey_add_problem(s, NULL,
+                       &(struct finding){.problem = problem,
+                                         .account = item->account,
+                                         .stream = item->stream,
+                                         .consumer = scope == PROBLEM_OF_CONSUMER ? item->name : SLICE_EMPTY,
+                                         .detail = detail});
 }
 
 static const struct survey_server *server_named(const struct survey *s, slice name)
@@ -245,6 +256,34 @@ static bool is_young(const struct survey *s, const struct evidence *e)
     return created.len > 0 && js_time_read(created, &t) && js_time_ns(t) > s->time - STARTING_NS;
 }
 
+/* The servers of a group report its problems themselves, once those have lasted. */
+static bool is_self_judged(const struct evidence *e)
+{
+    return e->report != NULL && e->report->server->names_problems;
+}
+
+static void add_group_problem(struct survey *s, const struct evidence *e, const struct survey_item *item)
+{
+    bool is_stream = e->list->name.consumer.len == 0;
+    if (item->state == SURVEY_OFFLINE)
+        add_problem(s, item, is_stream ? PROBLEM_STREAM_OFFLINE : PROBLEM_CONSUMER_OFFLINE, SLICE_EMPTY);
+    else if (item->state == SURVEY_NO_LEADER)
+        add_problem(s, item, is_stream ? PROBLEM_STREAM_NO_LEADER : PROBLEM_CONSUMER_NO_LEADER, SLICE_EMPTY);
+    else if (item->state == SURVEY_DEGRADED)
+        add_problem(s, item, is_stream ? PROBLEM_STREAM_DEGRADED : PROBLEM_CONSUMER_DEGRADED, SLICE_EMPTY);
+}
+
+/* Returns whether a replica is behind on a server that would not say so. */
+static bool has_silent_laggard(const struct survey *s, const struct survey_item *item)
+{
+    for (size_t i = 0; item->state == SURVEY_DEGRADED && i < item->replica_count; i++) {
+        const struct survey_server *v = server_named(s, item->replicas[i].name);
+        if (!item->replicas[i].current && (v == NULL || !v->names_problems))
+            return true;
+    }
+    return false;
+}
+
 static void judge_group(struct survey *s, const struct evidence *e, struct survey_item *item)
 {
     size_t online = 0;
@@ -259,6 +298,7 @@ static void judge_group(struct survey *s, const struct evidence *e, struct surve
         online += !item->replicas[i].offline;
     if (online <= item->replica_count / 2) { /* a leader notices only after a timeout */
         item->state = online == 0 ? SURVEY_OFFLINE : SURVEY_NO_LEADER;
+        add_group_problem(s, e, item);
         return;
     }
     if (e->report != NULL && e->by_leader)
@@ -269,13 +309,15 @@ static void judge_group(struct survey *s, const struct evidence *e, struct surve
         worsen(item, SURVEY_DEGRADED);
     else if (item->state != SURVEY_OK && is_young(s, e))
         item->state = SURVEY_STARTING;
+    if (online < item->replica_count || !is_self_judged(e) || has_silent_laggard(s, item))
+        add_group_problem(s, e, item);
 }
 
 /* ---- items ---- */
 
 static bool is_full(const struct survey_item *item, enum survey_number used, enum survey_number limit)
 {
-    return item->numbers[used] >= FULL_SHARE * item->numbers[limit];
+    return problem_is_near_limit(item->numbers[used], item->numbers[limit]);
 }
 
 static void raise_to(double *most, double value)
@@ -308,6 +350,7 @@ static struct survey_item *new_item(struct merger *m, struct survey_list *list, 
     struct survey_item *item = &list->items[list->count++];
     *item = survey_blank_item();
     item->name = arena_copy(s->arena, name);
+    item->stream = list == &s->streams ? item->name : m->stream->name;
     item->account = m->account->account;
     item->account_name = m->account->account_name;
     if (e->assignment != NULL)
@@ -319,21 +362,22 @@ static struct survey_item *new_item(struct merger *m, struct survey_list *list, 
     return item;
 }
 
-static void take_origin(struct survey *s, struct survey_item *item, const struct origin_row *o)
+static void take_origin(struct survey *s, struct survey_item *item, const struct origin_row *o, bool judges)
 {
-    slice trouble = slice_first(origin_trouble(o), 1024);
+    slice trouble = slice_first(origin_trouble(o), FINDING_DETAIL_MAX);
     raise_to(&item->numbers[SURVEY_SOURCE_LAG], o->lag);
-    worsen(item, o->lag >= LAGGING_FROM ? SURVEY_LAGGING : SURVEY_OK);
-    if (trouble.len == 0 || item->state >= SURVEY_NOT_COPYING)
-        return;
-    worsen(item, SURVEY_NOT_COPYING);
-    item->error =
-        arena_printf(s->arena, "nothing is copied from %.*s: %.*s", LOG_SLICE(o->name), LOG_SLICE(trouble));
+    if (judges && trouble.len > 0)
+        add_problem(s, item, PROBLEM_COPY_STOPPED,
+                    arena_printf(s->arena, "nothing is copied from %.*s: %.*s", LOG_SLICE(o->name),
+                                 LOG_SLICE(trouble)));
+    else if (judges && o->lag >= PROBLEM_COPY_LAG)
+        add_problem(s, item, PROBLEM_COPY_LAGGING, SLICE_EMPTY);
 }
 
-static void take_stream_report(struct survey *s, struct survey_item *item, const struct stream_row *r,
-                               bool by_leader)
+static void take_stream_report(struct survey *s, struct survey_item *item, const struct evidence *e)
 {
+    const struct stream_row *r = e->report->stream;
+    bool by_leader = e->by_leader, judges = !is_self_judged(e);
     const struct origin_row *sources = r->sources.items;
     double *n = item->numbers;
     n[SURVEY_MESSAGES] = r->state.messages;
@@ -342,13 +386,13 @@ static void take_stream_report(struct survey *s, struct survey_item *item, const
     n[SURVEY_LAST_SEQ] = r->state.last;
     n[SURVEY_SUBJECTS] = r->state.subjects;
     if (by_leader && r->has_mirror)
-        take_origin(s, item, &r->mirror);
+        take_origin(s, item, &r->mirror, judges);
     for (size_t i = 0; by_leader && i < r->sources.count; i++)
-        take_origin(s, item, &sources[i]);
-    if (r->state.tier.problem.len > 0 && item->state < SURVEY_TIER_FAILING) {
-        worsen(item, SURVEY_TIER_FAILING);
-        item->error = arena_printf(s->arena, "it %.*s", LOG_SLICE(slice_first(r->state.tier.problem, 1024)));
-    }
+        take_origin(s, item, &sources[i], judges);
+    if (judges && r->state.tier.problem.len > 0)
+        add_problem(s, item, PROBLEM_TIER_FAILING,
+                    arena_printf(s->arena, "it %.*s",
+                                 LOG_SLICE(slice_first(r->state.tier.problem, FINDING_DETAIL_MAX))));
 }
 
 static void add_stream(struct merger *m, const struct evidence *e)
@@ -357,63 +401,72 @@ static void add_stream(struct merger *m, const struct evidence *e)
     struct stream_config_row config;
     if (!jsz_read_stream_config(m->scratch, item->config, &config))
         config = (struct stream_config_row){.max_bytes = 0}; /* a newer server may have written it */
-    item->stream = item->name;
     item->numbers[SURVEY_CONSUMERS] = 0;
     item->numbers[SURVEY_MAX_MESSAGES] = survey_limit(config.max_messages);
     item->numbers[SURVEY_MAX_BYTES] = survey_limit(config.max_bytes);
     m->account->numbers[SURVEY_STREAMS]++;
     if (e->report == NULL)
         return;
-    take_stream_report(m->survey, item, e->report->stream, e->by_leader);
+    take_stream_report(m->survey, item, e);
     m->account->numbers[SURVEY_MESSAGES] += item->numbers[SURVEY_MESSAGES];
     /* Every replica counts against the account's limit. */
     m->account->numbers[slice_eq_str(config.storage, "memory") ? SURVEY_MEMORY : SURVEY_STORAGE] +=
         item->numbers[SURVEY_BYTES] * (double)item->replica_count;
-    if (slice_eq_str(config.discard, "new") && /* other streams make room themselves */
+    if (!is_self_judged(e) && slice_eq_str(config.discard, "new") && !config.sealed &&
         (is_full(item, SURVEY_MESSAGES, SURVEY_MAX_MESSAGES) ||
          is_full(item, SURVEY_BYTES, SURVEY_MAX_BYTES)))
-        worsen(item, SURVEY_FULL);
+        add_problem(m->survey, item, PROBLEM_STREAM_FULL, SLICE_EMPTY);
     for (const struct sighting *s = e->list; s < e->list + e->count; s++) {
         if (s->stream == NULL || !s->stream->group.has_repair)
             continue;
         raise_to(&item->numbers[SURVEY_LOST], s->stream->group.repair.lost);
-        if (!s->stream->group.repair.damaged)
-            continue;
-        worsen(item, SURVEY_DAMAGED);
-        item->error =
-            arena_printf(m->survey->arena, "the replica on %.*s is damaged", LOG_SLICE(s->server->item.name));
+        if (s->stream->group.repair.damaged && !s->server->names_problems)
+            add_problem(m->survey, item, PROBLEM_STREAM_DAMAGED,
+                        arena_printf(m->survey->arena, "the replica on %.*s is damaged",
+                                     LOG_SLICE(s->server->item.name)));
     }
 }
 
 /* A new leader does not know when the last ack came, so other signs must do until it sees one. */
-static bool has_stopped_acking(const struct consumer_row *c)
+static bool has_stopped_acking(const struct consumer_row *c, double ack_wait_ns)
 {
+    double patience = ack_wait_ns / 1e9 > PROBLEM_STALL_SECONDS ? ack_wait_ns / 1e9 : PROBLEM_STALL_SECONDS;
     if (!isnan(c->floor.age))
-        return c->floor.age >= STALL_SECONDS;
-    return c->delivered.age >= STALL_SECONDS || c->redelivered > 0;
+        return c->floor.age >= patience &&
+               (c->delivered.age >= patience || isnan(c->delivered.age) || c->redelivered > 0);
+    return c->delivered.age >= patience || c->redelivered > 0;
 }
 
-static void take_consumer_report(struct survey *s, struct survey_item *item, const struct consumer_row *c)
+static void judge_consumer(struct survey *s, const struct survey_item *item, const struct consumer_row *c,
+                           double ack_wait_ns)
+{
+    if (!c->paused && c->pending > 0 && c->ack_pending >= item->numbers[SURVEY_MAX_ACK_PENDING] &&
+        has_stopped_acking(c, ack_wait_ns))
+        add_problem(s, item, PROBLEM_CONSUMER_STALLED, SLICE_EMPTY);
+    if (c->problem.len > 0)
+        add_problem(s, item, PROBLEM_CONSUMER_UNREAD, SLICE_EMPTY);
+    if (c->ordering.full)
+        add_problem(s, item, PROBLEM_LOOK_AHEAD_FULL, SLICE_EMPTY);
+    if (c->dead_letter.error.len > 0)
+        add_problem(s, item, PROBLEM_DEAD_LETTERS_FAILING,
+                    arena_copy(s->arena, slice_first(c->dead_letter.error, FINDING_DETAIL_MAX)));
+}
+
+static void take_consumer_report(struct survey_item *item, const struct consumer_row *c)
 {
     double *n = item->numbers;
     n[SURVEY_PENDING] = c->pending;
     n[SURVEY_WAITING] = c->waiting;
     if (c->paused)
         worsen(item, SURVEY_PAUSED);
-    else if (c->pending > 0 && c->ack_pending >= n[SURVEY_MAX_ACK_PENDING] && has_stopped_acking(c))
-        worsen(item, SURVEY_STALLED);
-    worsen(item, c->problem.len > 0 ? SURVEY_UNREAD : SURVEY_OK);
     if (c->has_ordering) {
         n[SURVEY_BLOCKED_KEYS] = c->ordering.blocked_keys;
         n[SURVEY_WAITING_MESSAGES] = c->ordering.waiting;
-        worsen(item, c->ordering.full ? SURVEY_LOOK_AHEAD_FULL : SURVEY_OK);
     }
     if (c->has_dead_letter) {
         n[SURVEY_DEAD_PENDING] = c->dead_letter.pending;
         n[SURVEY_DEAD_STORED] = c->dead_letter.stored;
         n[SURVEY_DEAD_FAILURES] = c->dead_letter.failures;
-        item->error = arena_copy(s->arena, slice_first(c->dead_letter.error, 1024));
-        worsen(item, item->error.len > 0 ? SURVEY_DEAD_LETTERS_FAILING : SURVEY_OK);
     }
 }
 
@@ -423,12 +476,14 @@ static void add_consumer(struct merger *m, const struct evidence *e)
     struct consumer_config_row config;
     if (stream == NULL || !slice_eq(stream->name, e->list->name.stream))
         return; /* the table changed while it was copied */
+    if (e->assignment == NULL && !e->by_leader && m->survey->table != NULL && !m->survey->local_only)
+        return; /* An older follower lists the consumer of a mirror or source, which its leader hides. */
     struct survey_item *item = new_item(m, &m->survey->consumers, e, e->list->name.consumer);
-    item->stream = stream->name;
     stream->numbers[SURVEY_CONSUMERS]++;
     m->account->numbers[SURVEY_CONSUMERS]++;
-    if (jsz_read_consumer_config(m->scratch, item->config, &config))
-        item->numbers[SURVEY_MAX_ACK_PENDING] = survey_limit(config.max_ack_pending);
+    if (!jsz_read_consumer_config(m->scratch, item->config, &config))
+        config = (struct consumer_config_row){.ack_wait = 0}; /* a newer server may have written it */
+    item->numbers[SURVEY_MAX_ACK_PENDING] = survey_limit(config.max_ack_pending);
     if (e->report == NULL)
         return;
     const struct consumer_row *c = e->report->consumer;
@@ -438,7 +493,9 @@ static void add_consumer(struct merger *m, const struct evidence *e)
     item->numbers[SURVEY_ACK_FLOOR] = c->floor.stream;
     if (!e->by_leader)
         return;
-    take_consumer_report(m->survey, item, c);
+    take_consumer_report(item, c);
+    if (!is_self_judged(e))
+        judge_consumer(m->survey, item, c, config.ack_wait);
     raise_to(&stream->numbers[SURVEY_PENDING], c->pending);
 }
 
@@ -484,10 +541,19 @@ static void make_items(struct merger *m)
         struct evidence e = weigh(m->survey, first, n);
         (first->name.consumer.len == 0 ? add_stream : add_consumer)(m, &e);
     }
-    for (size_t i = 0; i < m->survey->accounts.count; i++) {
-        struct survey_item *a = &m->survey->accounts.items[i];
+}
+
+/* One server that names its problems is not enough, because it knows only the accounts that have streams on
+ * it. */
+static void judge_accounts(struct survey *s)
+{
+    bool is_needed = false;
+    for (size_t i = 0; i < s->server_count; i++)
+        is_needed = is_needed || (s->servers[i].reported != SURVEY_NOTHING && !s->servers[i].names_problems);
+    for (size_t i = 0; is_needed && i < s->accounts.count; i++) {
+        const struct survey_item *a = &s->accounts.items[i];
         if (is_full(a, SURVEY_MEMORY, SURVEY_MAX_MEMORY) || is_full(a, SURVEY_STORAGE, SURVEY_MAX_STORAGE))
-            a->state = SURVEY_FULL;
+            add_problem(s, a, PROBLEM_ACCOUNT_NEAR_LIMIT, SLICE_EMPTY);
     }
 }
 
@@ -507,6 +573,8 @@ static bool merge(struct merger *m, const struct survey_replies *replies)
     if (!allocate_lists(m))
         return false;
     make_items(m);
+    judge_accounts(s);
+    survey_finish_problems(s);
     return !arena_failed(s->arena) && !arena_failed(m->scratch);
 }
 

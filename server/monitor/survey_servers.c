@@ -1,6 +1,8 @@
 /* Reads what each server of a survey replied, and finds the state of the meta group. */
 #include "server/monitor/jsz_rows.h"
+#include "server/monitor/problem_rows.h"
 #include "server/monitor/survey_private.h"
+#include "server/monitor/survey_problems.h"
 
 #include "base/arena.h"
 #include "jetstream/config/js_time.h"
@@ -11,10 +13,6 @@
 
 struct envelope_row {
     slice data;
-};
-
-struct health_row {
-    slice status, error;
 };
 
 struct listener_row {
@@ -47,8 +45,6 @@ struct varz_row {
 };
 
 ROW_TABLE(envelope, ROW_RAW(envelope_row, data, "data"));
-
-ROW_TABLE(health, ROW_STRING(health_row, status, "status"), ROW_STRING(health_row, error, "error"));
 
 ROW_TABLE(listener, ROW_STRING(listener_row, name, "name"),
           ROW_STRING(listener_row, expiry, "tls_cert_not_after"));
@@ -151,10 +147,12 @@ static void take_varz(struct survey *s, struct survey_server *server, const stru
 static void take_health(struct survey *s, struct survey_server *server, struct arena *scratch, slice json)
 {
     struct health_row h;
-    if (json.len == 0 || !jsz_read_json(scratch, &health_table, json, &h))
+    if (json.len == 0 || !problem_rows_read(scratch, json, &h))
         h = (struct health_row){.error = SLICE_LIT("its health check did not complete")};
     server->item.state = slice_eq_str(h.status, "ok") ? SURVEY_OK : SURVEY_UNHEALTHY;
     server->item.error = keep(s, h.error);
+    server->names_problems = h.listed.len > 0;
+    survey_add_reported(s, server, &h);
 }
 
 /* `claimed`: a server that says that it leads. `local`: what this server says. */

@@ -10,6 +10,7 @@
 #include "server/monitor/access.h"
 #include "server/monitor/monitor.h"
 #include "server/monitor/stepper.h"
+#include "server/monitor/problem_scan.h"
 #include "server/monitor/put.h"
 #include "server/monitor/query.h"
 #include "server/monitor/text.h"
@@ -55,9 +56,11 @@ struct monitor {
     unsigned heavy;                              /* the heavy requests that run */
     /* The monotonic time and the processor time of the last CPU sample, in ns. */
     int64_t cpu_at, cpu_used;
-    double cpu;                /* percent between the last two samples */
-    struct access access;      /* authenticates HTTP requests */
-    struct surveyor *surveyor; /* these two exist while the monitoring port does */
+    double cpu; /* percent between the last two samples */
+    struct problem_watch problems;
+    _Atomic uint64_t logged_trouble; /* the hash of the last failed health check in the log; 0: none */
+    struct access access;            /* authenticates HTTP requests */
+    struct surveyor *surveyor;       /* these two exist while the monitoring port does */
     struct history *history;
     _Atomic uint64_t store_free, store_size; /* bytes of the store's file system; size 0: not measured */
     _Atomic int port, profiling_port;

@@ -116,7 +116,7 @@ static void take_result(struct ring *r, struct oidc_keys *keys, const char *erro
         r->keys = keys;
     }
     if (problem[0] != '\0' && r->problem[0] == '\0')
-        log_wrn(log, "Cannot get the keys of the OIDC issuer %s: %s. %s", oidc_quote(r->issuer.name).text,
+        log_inf(log, "Cannot get the keys of the OIDC issuer %s: %s. %s", oidc_quote(r->issuer.name).text,
                 problem,
                 oidc_keys_count(r->keys) > 0 ? "Its known keys stay in use" : "Its users cannot log in");
     else if (problem[0] == '\0' && (r->problem[0] != '\0' || r->fetches == 0))

@@ -2,16 +2,24 @@
  * permissions.
  *
  * Every account imports it as a service of the system account (account/share.h). The reply is sent at once,
- * on the requestor's loop, so only the server that holds the connection replies. */
+ * on the requestor's loop, so only the server that holds the connection replies.
+ *
+ * The body USER_INFO_WITH_PROBLEMS adds this server's problems for `midge health`. They name streams and
+ * consumers, so only a client without restricted permissions gets them. */
 #ifndef SERVER_USER_INFO_H
 #define SERVER_USER_INFO_H
 
 #include "delivery/delivery.h"
 #include "server/system/server_info.h"
 
+#define USER_INFO_WITH_PROBLEMS "{\"midge_problems\":true}"
+
+struct monitor;
+
 struct user_info {
     struct delivery_service service; /* first */
     struct server_info *server;
+    struct monitor *monitor; /* The owner sets it before the loops start. */
 };
 
 /* [control thread] Initializes `u`, which must outlive the loops, and subscribes in the system account if

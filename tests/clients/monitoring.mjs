@@ -2,8 +2,9 @@
 // dashboard on the metrics of real servers. NATS_SERVER names the Go server; promtool is on the path or in build/peer.
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join, resolve } from 'node:path';
 import { ACCOUNTS, addConsumer, addExamples, addStream, api, closeCluster, eventually, HOSTILE, jetstreamOn, problemsOf, startCluster, startMonitored, store } from './monitored.mjs';
 import { freePort, load, nats, Peer, runAll, skip } from './peer.mjs';
 import { accountToken, creds, FREE, LIMITS, sign } from './tokens.mjs';
@@ -70,8 +71,23 @@ const tests = {
     async 'the alert rules pass their unit tests, and each has one'() {
         runPromtool('check', 'rules', RULES);
         runPromtool('test', 'rules', 'tests/tools/alerts_test.yml');
-        const names = (file, pattern) => [...readFileSync(file, 'utf8').matchAll(pattern)].map((m) => m[1]);
-        assert.deepEqual(names('tests/tools/alerts_test.yml', /- alertname: (\w+)/g), names(RULES, /- alert: (\w+)/g));
+        const tested = readFileSync('tests/tools/alerts_test.yml', 'utf8');
+        const rules = [...readFileSync(RULES, 'utf8').matchAll(/- alert: (\w+)\n +expr: (.*)[^]*?problem: (\w+)\}/g)];
+        const cases = [];
+        for (const [, alert, expression, problem] of rules) {
+            const metric = /gnatsd_problem(s|_item)/.exec(expression)?.[0];
+            const check = (at, value) => ({ expr: `count(${firing(alert, `problem="${problem}"`)}) or vector(0)`, eval_time: at, exp_samples: [{ labels: '{}', value }] });
+            if (metric === undefined)
+                assert(tested.includes(`problem: ${problem},`), `${alert} has no test`);
+            else
+                cases.push({ interval: '1m', input_series: [{ series: `${metric}{problem="${problem}"}`, values: '0 1x16 0' }],
+                    promql_expr_test: [check('0m', 0), check('17m', 1), check('18m', 0)] });
+        }
+        assert(cases.length > 40);
+        const file = join(mkdtempSync(join(tmpdir(), 'alerts-')), 'cases.yml');
+        writeFileSync(file, JSON.stringify({ rule_files: [RULES], tests: cases }));
+        runPromtool('test', 'rules', file);
+        rmSync(dirname(file), { recursive: true });
     },
 
     async 'a cluster loses one server, then its quorum'() {
@@ -112,8 +128,8 @@ const tests = {
         await eventually('every panel has data', () => assertResults(peers, [...grafanaQueries(), quiet]));
         const page = peers.map((p) => p.metrics).join('');
         assert.match(page, /consumer_desc="a \\"quoted\\"\\né{122}"\}/);
-        for (const name of new Set(readFileSync(RULES, 'utf8').match(/(?<!")\b(gnatsd|jetstream)_\w+/g)))
-            assert(page.includes(`\n${name}{`) || /_lost_messages$|_oidc_/.test(name), `no series ${name}`); // These need damage, or an issuer.
+        for (const name of new Set(readFileSync(RULES, 'utf8').match(/(?<!"|problem: )\b(gnatsd|jetstream)_\w+/g)))
+            assert(page.includes(`\n${name}{`) || name === 'gnatsd_problem_item', `no series ${name}`); // That one needs a problem.
 
         await peers[2].stop('SIGKILL');
         await eventually('a dead server', async () => {
@@ -191,6 +207,26 @@ const tests = {
             assert.deepEqual([z.rows.map((s) => s.name), z.servers[1].state, z.servers[1].mem], [['ORDERS'], 'unknown', undefined]);
         });
         return closeCluster(peers);
+    },
+
+    async 'an account whose JWT grants no storage any more is a problem, and fails no probe'() {
+        const [operator, system, account, user] = [nkeys.createOperator(), nkeys.createAccount(), nkeys.createAccount(), nkeys.createUser()];
+        const token = (disk) => sign(operator, { sub: account.getPublicKey(), nats: { limits: { ...LIMITS, disk_storage: disk, streams: -1, consumer: -1 }, type: 'account', version: 2 } });
+        const [granting, withdrawn] = [token(50e6), token(0)];
+        const peer = await startMonitored(`jetstream: enabled\noperator: ${sign(operator, { sub: operator.getPublicKey(), nats: { type: 'operator', version: 2 } })}
+            system_account: ${system.getPublicKey()}\nresolver: MEMORY
+            resolver_preload { ${system.getPublicKey()}: ${accountToken(operator, system)}, ${account.getPublicKey()}: ${granting} }\n`);
+        const nc = await peer.connect({ authenticator: creds(user, sign(account, { sub: user.getPublicKey(), nats: FREE })) });
+        await addStream(nc, { name: 'S' });
+        await nc.close();
+        await reload(peer, granting, withdrawn);
+        await eventually('the problem', async () => {
+            assert.deepEqual(problemsOf(await peer.get('/clusterz')).map((p) => p.name), ['account_withdrawn']);
+            assert.match(await peer.get('/metrics'), /^gnatsd_healthz_status\{.*\} 0$/m);
+        });
+        await reload(peer, withdrawn, granting);
+        await eventually('its end', async () => assert.deepEqual(problemsOf(await peer.get('/clusterz')), []));
+        return peer;
     },
 
     async 'a cluster without JetStream misses a server'() {

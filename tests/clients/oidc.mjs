@@ -144,9 +144,10 @@ const tests = {
 
         await provider.stop();
         await reload(peer, '', '');
-        await peer.logs(/\[WRN\] Cannot get the keys of the OIDC issuer .* Its known keys stay in use/);
+        await peer.logs(/\[INF\] Cannot get the keys of the OIDC issuer .* Its known keys stay in use/);
         assert.match(await page(peer, 'healthz'), /"status":"ok".*"midge_warning":".*OIDC issuer/);
         assert.match(await page(peer, 'metrics'), /^gnatsd_oidc_issuer_failing\{.*\} 1$/m);
+        await peer.logs(/\[WRN\] Problem oidc_issuer_failing: /);
         await talk(fresh);
         await nc.close();
 
@@ -162,7 +163,7 @@ const tests = {
         await until(() => /\[INF\] Got the keys of the OIDC issuer/.test(peer.output), 'the end of the outage');
         await within(back, 'the reconnect after the outage');
         await patient.close();
-        assert.doesNotMatch(await page(peer, 'healthz'), /midge_warning/);
+        assert.doesNotMatch(await page(peer, 'healthz'), /midge_warning|oidc_issuer_failing/);
         assert.match(await page(peer, 'metrics'), /^gnatsd_oidc_issuer_failing\{.*\} 0$/m);
         await provider.stop();
         return peer;

@@ -21,6 +21,7 @@
  *     leaf_guard.c        authorizes each message by the rules and the grants
  *     leaf_permissions.c  applies permissions to a connection
  *     leaf_migration.c    gives up leadership while the hub is unreachable
+ *     leaf_problems.c     finds the remotes that have no connection
  *     leaf_view.c         monitoring and system events */
 #ifndef FABRIC_LEAF_PRIVATE_H
 #define FABRIC_LEAF_PRIVATE_H

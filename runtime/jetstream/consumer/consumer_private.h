@@ -168,7 +168,6 @@ struct consumer {
     uint64_t expired_through;  /* no pending message up to this sequence is left to expire */
     struct codec_out original; /* the restored headers of the last redriven message */
     bool unread;               /* no client has used the consumer since its backlog was reported */
-    int64_t log_unread_at;     /* no such report is logged before this time */
 
     struct waiting waiting;
     uint8_t pin[PIN_ID];
@@ -401,6 +400,8 @@ void order_delivered(struct consumer *, const struct candidate *);
 /* Removes a message that is no longer pending from the index. c->order must exist. */
 void order_forget(struct consumer *, uint64_t seq);
 void order_free(struct consumer *);
+/* Returns whether waiting messages have used up the look-ahead. */
+bool order_is_full(const struct consumer *);
 /* With `keys`, it also names the oldest blocked keys, which reads their messages. */
 void order_write(struct codec_json_writer *, struct consumer *, bool keys);
 
@@ -450,10 +451,14 @@ void warn_of_update(const struct consumer *, const struct consumer_config *old);
  * before the consumer forgets message `seq`, and the second before it moves to the stream's first message. */
 void warn_of_eviction(struct consumer *, uint64_t seq, int64_t now);
 void warn_of_overtaking(struct consumer *, int64_t now);
+void warnings_write(struct codec_json_writer *, const struct consumer *, int64_t now);
+
+/* ---- problems.c ---- */
 /* Starts TIMER_UNREAD if messages may wait for a client; check_readers handles that timer. */
 void watch_readers(struct consumer *, int64_t now);
 void check_readers(struct consumer *, int64_t now);
-void warnings_write(struct codec_json_writer *, const struct consumer *, int64_t now);
+/* Returns whether messages wait, and no client has used the consumer for too long. */
+bool is_unread(const struct consumer *, int64_t now);
 
 /* ---- dead_letter.c ---- */
 /* Returns the names by which a dead letter refers to this consumer. */
@@ -476,6 +481,8 @@ size_t dead_letters_count(const struct consumer *);
 /* These two functions require c->dead. */
 void dead_letters_forget(struct consumer *, uint64_t seq);
 void dead_letters_free(struct consumer *);
+/* Returns why dead letters cannot be stored now, or NULL. */
+const char *dead_letters_error(const struct consumer *);
 void dead_letters_write(struct codec_json_writer *, struct consumer *);
 
 /* ---- send.c ---- */

@@ -255,7 +255,6 @@ static void note_not_sent(struct consumer *c, uint64_t seq)
 static void fail(struct consumer *c, uint64_t seq, const char *error, int64_t now)
 {
     struct dead_letters *d = c->dead;
-    slice to = c->settings.dead_letter;
     (void)end_flight(d, seq);
     seq_queue_remove(&d->fresh, seq);
     seq_queue_remove(&d->failed, seq);
@@ -271,8 +270,6 @@ static void fail(struct consumer *c, uint64_t seq, const char *error, int64_t no
     if (now < d->report_at)
         return;
     d->report_at = now + REPORT_APART;
-    consumer_log(c, 2, "keeps message %llu, its dead letter to '%.*s' failed: %s", (unsigned long long)seq,
-                 (int)slice_first(to, 128).len, (const char *)slice_ptr(to), error);
     advise_dead_letter_failed(c, seq, slice_str(error), count_marked(d), now);
 }
 
@@ -505,6 +502,11 @@ void dead_letters_run(struct consumer *c, int64_t now, unsigned budget)
         run_at(c, CONSUMER_NOW);
     else if (has_room(d) && seq_queue_count(&d->failed) > 0)
         run_at(c, d->retry_at);
+}
+
+const char *dead_letters_error(const struct consumer *c)
+{
+    return c->dead != NULL && c->dead->error[0] != '\0' ? c->dead->error : NULL;
 }
 
 void dead_letters_write(struct codec_json_writer *w, struct consumer *c)

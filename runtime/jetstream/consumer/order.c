@@ -302,6 +302,11 @@ static void put_blocked(struct codec_json_writer *w, struct consumer *c)
         codec_json_array_end(w);
 }
 
+bool order_is_full(const struct consumer *c)
+{
+    return c->order != NULL && c->order->full;
+}
+
 void order_write(struct codec_json_writer *w, struct consumer *c, bool keys)
 {
     const struct order *o = c->order;
@@ -311,7 +316,7 @@ void order_write(struct codec_json_writer *w, struct consumer *c, bool keys)
     codec_json_put_uint(w, "blocked_keys", o == NULL ? 0 : o->index.blocked);
     codec_json_put_uint(w, "waiting_messages", state_of(c)->waiting);
     codec_json_put_uint(w, "look_ahead", c->settings.look_ahead);
-    codec_json_put_bool(w, "look_ahead_full", o != NULL && o->full);
+    codec_json_put_bool(w, "look_ahead_full", order_is_full(c));
     codec_json_object_end(w);
     if (keys && o != NULL && o->index.blocked + state_of(c)->held > 0)
         put_blocked(w, c);

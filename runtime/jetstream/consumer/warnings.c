@@ -1,15 +1,12 @@
-/* Reports what keeps a consumer from doing what its user means: settings that cannot work, and a backlog that
- * no client reads. Both appear in the log and in the consumer's info. The log also reports jobs that a limit
- * has removed. */
+/* Reports what keeps a consumer from doing what its user means. Settings that cannot work appear in the log
+ * and in the consumer's info, and the log also reports jobs that a limit has removed. */
 #include "jetstream/consumer/consumer_private.h"
 
 #include "jetstream/config/metadata.h"
 #include "store/repair.h"
 #include <strings.h>
 
-#define UNREAD_AFTER (60 * SEC)
-#define UNREAD_APART (3600 * SEC) /* between two log lines */
-#define UNREAD_TEXT  "has messages to deliver, and no client has read it for a minute"
+#define UNREAD_TEXT "has messages to deliver, and no client has read it for a minute"
 
 #define EVICTION_APART (60 * SEC)
 #define NO_DEAD_LETTER "without a dead letter"
@@ -157,43 +154,12 @@ void warn_of_overtaking(struct consumer *c, int64_t now)
                  (unsigned long long)c->next, (unsigned long long)first - 1);
 }
 
-/* ---- a backlog without a reader ---- */
-
-static bool lacks_reader(const struct consumer *c, int64_t now)
-{
-    return (is_push(c) ? !c->bound : c->waiting.count == 0) && !c->config.direct && !consumer_paused(c, now);
-}
-
-static bool has_backlog(const struct consumer *c)
-{
-    return num_pending(c) + seq_queue_count(&c->again) > 0;
-}
-
-void watch_readers(struct consumer *c, int64_t now)
-{
-    if (c->timers[TIMER_UNREAD] == CONSUMER_IDLE && !c->unread && lacks_reader(c, now) &&
-        (c->next <= c->stream->visible || has_backlog(c)))
-        set_timer(c, TIMER_UNREAD, now + UNREAD_AFTER);
-}
-
-void check_readers(struct consumer *c, int64_t now)
-{
-    if (!count_new(c) || !lacks_reader(c, now) || !has_backlog(c))
-        return;
-    if (now - c->last_use < UNREAD_AFTER) {
-        set_timer(c, TIMER_UNREAD, c->last_use + UNREAD_AFTER);
-        return;
-    }
-    c->unread = true;
-    if (now >= c->log_unread_at)
-        consumer_log(c, 2, UNREAD_TEXT);
-    c->log_unread_at = now >= c->log_unread_at ? now + UNREAD_APART : c->log_unread_at;
-}
+/* ---- the info ---- */
 
 void warnings_write(struct codec_json_writer *w, const struct consumer *c, int64_t now)
 {
     bool any = false;
-    if (c->unread && lacks_reader(c, now) && has_backlog(c))
+    if (is_unread(c, now))
         codec_json_put_string(w, "midge_problem", SLICE_LIT(UNREAD_TEXT));
     for (size_t i = 0; i < WARNINGS; i++) {
         if (!warnings[i].applies(c))

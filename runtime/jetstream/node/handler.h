@@ -1,9 +1,10 @@
 /* handler.h: takes the events of core/events.h to the parts that act on them. These files stand above all
  * parts:
  *
- *   node.c      lifecycle and options   view.c         monitoring
- *   accounts.c  accounts                view_health.c  health checks
- *   handler.c   events */
+ *   node.c      lifecycle and options   view.c           monitoring
+ *   accounts.c  accounts                view_health.c    what should run here, and does not
+ *   handler.c   events                  view_problems.c  the problems of the node
+ *                                       view_streams.c   the problems of its streams */
 #ifndef JETSTREAM_NODE_HANDLER_H
 #define JETSTREAM_NODE_HANDLER_H
 

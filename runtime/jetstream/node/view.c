@@ -7,7 +7,6 @@
 #include "jetstream/node/clustered/clustered.h"
 #include "jetstream/node/consumers/consumer_replica.h"
 #include "jetstream/node/hosted/hosted.h"
-#include "jetstream/stream/loss.h"
 #include "jetstream/stream/policy.h"
 
 /* ---- accounts ---- */
@@ -95,57 +94,6 @@ enum js_view_missing js_view_missing(const struct js_node *n, slice account, sli
     return consumer.len > 0 && meta_consumer(s, consumer) == NULL ? JS_VIEW_NO_CONSUMER : JS_VIEW_ALL_THERE;
 }
 
-/* Returns the reason why the stream is not whole, or cannot write, release messages or fire a schedule, or
- * NULL. */
-static const char *stream_trouble(const struct hosted_stream *h, char text[JS_HEALTH_TEXT])
-{
-    char command[STREAM_LOSS_COMMAND_MAX];
-    struct store_status st;
-    store_status(stream_store(h->engine), &st);
-    slice schedule = stream_unreadable_schedule(h->engine);
-    if (st.failure != STORE_OK)
-        snprintf(text, 128, "write error: %s", store_rc_text(st.failure));
-    else if (stream_awaited_consumer(h->engine) != NULL)
-        snprintf(text, 128, "has a consumer that cannot be read: %s", stream_awaited_consumer(h->engine));
-    else if (schedule.len > 0)
-        snprintf(text, 128, "has a schedule that cannot be read: %.*s", LOG_SLICE(schedule));
-    else if (store_loss_of(stream_store(h->engine)).of_files)
-        snprintf(text, JS_HEALTH_TEXT,
-                 "is damaged: a block file is missing or truncated; to give its messages up, run: %s",
-                 stream_loss_command(h->engine, command));
-    else
-        return NULL;
-    return text;
-}
-
-void js_view_unhealthy(const struct js_node *n, const struct net_loop *l,
-                       void (*fn)(void *ctx, const struct js_view_name *, const char *why), void *ctx)
-{
-    JS_ASSERT_OWNER(&n->shards[l->index]);
-    char text[JS_HEALTH_TEXT];
-    for (const struct hosted_stream *h = n->shards[l->index].streams; h != NULL; h = h->next) {
-        struct js_view_name name = {.account = h->account->name, .stream = slice_str(h->name)};
-        const char *why = NULL;
-        if (h->engine == NULL) /* js_view_absent reports it, unless it ends. */
-            continue;
-        if (!hosted_stream_is_open(h) || !stream_ready(h->engine))
-            why = n->clustered != NULL ? "stream not found" : NULL;
-        else if (h->replica != NULL)
-            why = replica_health_error(h->replica, text);
-        if (why == NULL && hosted_stream_is_open(h))
-            why = stream_trouble(h, text);
-        if (why != NULL) {
-            fn(ctx, &name, why);
-            continue;
-        }
-        for (const struct consumer_replica *c = h->consumers.replicas; c != NULL; c = c->next) {
-            name.consumer = slice_str(c->name);
-            if ((why = consumer_replica_health_error(c, text)) != NULL)
-                fn(ctx, &name, why);
-        }
-    }
-}
-
 /* ---- the walk ---- */
 
 void js_view_begin(struct js_node *n, struct net_loop *l, struct js_view_walk *w)
@@ -187,9 +135,8 @@ void js_view_stream(struct hosted_stream *h, struct js_stream_view *v)
                                  .engine = h->engine};
 }
 
-static bool is_direct(const struct hosted_consumer *c)
+static bool is_direct(const struct consumer_config *config)
 {
-    const struct consumer_config *config = consumer_config(c->engine);
     return config->direct || config->sourcing;
 }
 
@@ -232,7 +179,7 @@ static void write_consumers(struct hosted_stream *h, struct codec_json_writer *w
     int64_t now = js_shard_now(h->shard);
     for (size_t i = 0; i < h->consumers.hosted.count; i++) {
         struct hosted_consumer *c = h->consumers.hosted.items[i].value;
-        if (is_direct(c) != direct)
+        if (is_direct(consumer_config(c->engine)) != direct)
             continue;
         begin_consumer(w, key, &any);
         consumer_monitor_info_write(w, c->engine, now, config);
@@ -240,8 +187,8 @@ static void write_consumers(struct hosted_stream *h, struct codec_json_writer *w
             put_cluster(h, true, c->replica, w);
         codec_json_object_end(w);
     }
-    for (const struct consumer_replica *r = direct ? NULL : h->consumers.replicas; r != NULL; r = r->next) {
-        if (!consumer_replica_is_follower(r))
+    for (const struct consumer_replica *r = h->consumers.replicas; r != NULL; r = r->next) {
+        if (!consumer_replica_is_follower(r) || is_direct(&r->config) != direct)
             continue;
         begin_consumer(w, key, &any);
         consumer_replica_view(r, w, config);
@@ -359,15 +306,17 @@ static bool read_entry(const struct asset_stream *s, size_t entry, struct js_ass
     if (s->now == NULL)
         return false;
     if (entry == 0) {
+        v->stopped = s->stopped;
         v->config = s->now->stream;
         v->peers = s->now->group.peers;
         v->created = js_time_ns(s->now->created);
         return true;
     }
     const struct asset_consumer *c = s->consumers.items[entry - 1].value;
-    if (c->now == NULL || c->now->config.direct || c->now->config.sourcing)
+    if (c->now == NULL || is_direct(&c->now->config))
         return false;
     v->name.consumer = c->name;
+    v->stopped = c->stopped;
     v->config = c->now->consumer;
     v->peers = c->now->group.peers;
     v->created = js_time_ns(c->now->created);

@@ -46,8 +46,8 @@ const char *js_view_member_error(const struct js_node *, char text[JS_HEALTH_TEX
 typedef void (*js_view_absent_fn)(void *ctx, slice account, slice stream, const char *why);
 /* [API loop] Calls `fn` for each stream that is assigned to this server and does not run, and for those of
  * js_view_unserved that a standalone server has or a member is to offer. An account that the server lacks is
- * reported once, with an empty stream. */
-void js_view_absent(const struct js_node *, js_view_absent_fn fn, void *ctx);
+ * reported once, with an empty stream. A stream that waits for another volume goes to `elsewhere` instead. */
+void js_view_absent(const struct js_node *, js_view_absent_fn fn, js_view_absent_fn elsewhere, void *ctx);
 /* [API loop] Calls `fn` for each stream on the disk whose account is missing or has no JetStream. */
 void js_view_unserved(const struct js_node *, js_view_absent_fn fn, void *ctx);
 /* [API loop] Returns whether streams of the store directory are still being read or opened. */
@@ -61,11 +61,6 @@ void js_view_unrecovered(const struct js_node *, void (*fn)(void *ctx, slice acc
 const char *js_view_adoption(const struct js_node *);
 /* [any] Returns an error if the store directory was gone at the last check, and otherwise NULL. */
 const char *js_view_volume_error(const struct js_node *);
-/* [the given worker] Calls `fn` for each stream and consumer of the loop that is unhealthy: it cannot write,
- * or is not current in its Raft group. The consumer's name is empty for a stream. `why` is valid during the
- * call. */
-void js_view_unhealthy(const struct js_node *, const struct net_loop *,
-                       void (*fn)(void *ctx, const struct js_view_name *, const char *why), void *ctx);
 
 /* An iteration over the open streams of one worker, which may span many turns. It visits once each stream
  * that exists throughout. The caller owns the struct, which must stay in place until js_view_end. All
@@ -132,6 +127,7 @@ struct js_assignment_view {
     slice config;                    /* JSON */
     struct codec_json_strings peers; /* Raft IDs, eight characters each */
     int64_t created;                 /* ns of Unix time */
+    const char *stopped;             /* why this server cannot run it, or NULL */
 };
 
 /* A position in the table; zero is the start. It may be kept across turns. If the table changes meanwhile,

@@ -38,7 +38,7 @@ static bool is_assigned(const struct js_clustered *c, const struct asset_stream 
            asset_group_has(&s->now->group, slice_str(c->self));
 }
 
-/* js_view_unhealthy judges a stream that has an engine. */
+/* js_find_stream_problems judges a stream that has an engine. */
 static bool has_engine(const struct js_node *n, const struct asset_stream *s)
 {
     const struct hosted_stream *h = js_node_hosted(n, s->account, s->name);
@@ -77,7 +77,7 @@ static void report_unassigned(void *ctx, slice account, slice stream, const char
         report(s, account, stream, why);
 }
 
-void js_view_absent(const struct js_node *n, js_view_absent_fn fn, void *ctx)
+void js_view_absent(const struct js_node *n, js_view_absent_fn fn, js_view_absent_fn elsewhere, void *ctx)
 {
     JS_ASSERT_API_LOOP(n);
     const struct js_clustered *c = n->clustered;
@@ -91,9 +91,9 @@ void js_view_absent(const struct js_node *n, js_view_absent_fn fn, void *ctx)
             continue;
         char text[COPY_TEXT_MAX];
         const struct copy_verdict v = js_copy_status(c, w.stream->account, w.stream->now);
-        /* A probe that failed for a stream on another volume would keep the server's replicas out of their
-         * quorums. */
-        if (v.reason != COPY_MISSING && v.reason != COPY_OUTDATED)
+        if (v.reason == COPY_MISSING || v.reason == COPY_OUTDATED)
+            elsewhere(ctx, w.stream->account, w.stream->name, js_copy_explain(c, v, text));
+        else
             report(&s, w.stream->account, w.stream->name,
                    v.reason == COPY_AS_ASSIGNED ? NULL : js_copy_explain(c, v, text));
     }

@@ -1,7 +1,8 @@
-/* Writes the status of the mirror and the sources for a stream's info. */
+/* Writes the status of the mirror and the sources for a stream's info, and finds their problems. */
 #include "jetstream/source/source_private.h"
 
 #include "jetstream/config/js_time.h"
+#include "jetstream/source/problems.h"
 
 #define UNREACHABLE_AFTER INT64_C(15000000000) /* ns without a message or heartbeat */
 
@@ -11,6 +12,27 @@ const char *upstream_problem(const struct upstream *in, int64_t now)
     if (in->error.error != JS_OK || in->all->config->sealed)
         return NULL;
     return now - since >= UNREACHABLE_AFTER ? "the origin does not reply" : in->full;
+}
+
+void sourcing_find_problems(const struct sourcing *s, int64_t now, struct finding about,
+                            const struct finding_sink *sink)
+{
+    for (size_t i = 0; i < s->count && !s->config->sealed; i++) {
+        const struct upstream *in = s->slots[i];
+        if (in == NULL)
+            continue;
+        const char *why = in->error.error != JS_OK ? in->error.text : upstream_problem(in, now);
+        slice api = in->config->has_external ? in->config->external.api : SLICE_EMPTY;
+        about.subject = in->config->name;
+        if (why != NULL)
+            problem_report(sink, PROBLEM_COPY_STOPPED, about, "nothing is copied from %.*s%s%.*s: %s",
+                           (int)about.subject.len, (const char *)slice_ptr(about.subject),
+                           api.len > 0 ? " at " : "", (int)api.len, (const char *)slice_ptr(api), why);
+        else if (in->lag >= PROBLEM_COPY_LAG)
+            problem_report(sink, PROBLEM_COPY_LAGGING, about, "it lacks %llu messages of %.*s",
+                           (unsigned long long)in->lag, (int)about.subject.len,
+                           (const char *)slice_ptr(about.subject));
+    }
 }
 
 static void write_transforms(struct codec_json_writer *w, const struct stream_source *c)

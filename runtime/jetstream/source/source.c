@@ -517,21 +517,6 @@ static void locate(struct sourcing *s, int64_t now)
     }
 }
 
-/* Logs a problem once, and again only after the upstream has been without one. */
-static void report_problem(struct upstream *in, int64_t now)
-{
-    const struct sourcing *s = in->all;
-    const char *problem = upstream_problem(in, now);
-    slice api = in->config->has_external ? in->config->external.api : SLICE_EMPTY;
-    if (problem != NULL && !in->reported)
-        source_log(s, 2, "JetStream stream '%.*s > %.*s' copies nothing from its %s '%.*s'%s%.*s: %s",
-                   (int)s->account.len, (const char *)s->account.ptr, (int)s->config->name.len,
-                   (const char *)s->config->name.ptr, upstream_is_mirror(in) ? "mirror" : "source",
-                   (int)in->config->name.len, (const char *)in->config->name.ptr, api.len > 0 ? " at " : "",
-                   (int)api.len, (const char *)slice_ptr(api), problem);
-    in->reported = problem != NULL || (in->reported && in->lag > 0);
-}
-
 void upstream_note_pause(struct upstream *in, int64_t now)
 {
     int64_t pause = now - in->last_received;
@@ -565,7 +550,6 @@ static void look_after(struct upstream *in, int64_t now)
     upstream_confirm(in);
     if (in->at > now)
         return;
-    report_problem(in, now);
     const struct stream *stream = in->all->options.stream;
     if (in->state == UPSTREAM_WAITING && upstream_is_mirror(in) &&
         !stream_has_committed(stream, stream_proposal_mark(stream))) {

@@ -136,7 +136,6 @@ struct upstream {
     bool unawaited;  /* before `attached_at`, the origin may have dropped messages for lack of its consumer */
     bool ignores_probes; /* its last reply followed a probe that timed out */
     const char *full;    /* the limit of this stream that refused the last message, or NULL */
-    bool reported;       /* the log has said that the upstream is full or cannot reach its origin */
     bool warned_of_dead_letters;
     struct js_failure error;
 

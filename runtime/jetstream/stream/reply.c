@@ -1,5 +1,6 @@
 /* Sends replies in order, each after the changes that it reports are durable. */
 #include "jetstream/stream/stream_private.h"
+#include "jetstream/stream/service.h"
 
 uint64_t reply_mark(const struct stream *s)
 {
@@ -87,10 +88,21 @@ static bool is_conflict(const struct js_failure *f)
            f->error == JS_ERR_ACCOUNT_RESOURCES_EXCEEDED;
 }
 
+struct stream_service stream_service(const struct stream *s)
+{
+    struct store_progress p;
+    store_progress(s->store, &p);
+    return (struct stream_service){.has_unconfirmed = s->waiting.len > 0 || s->inflight.msgs > 0,
+                                   .progress = is_replicated(s) ? s->landed : p.durable,
+                                   .mqtt_refusals = s->mqtt_refusals};
+}
+
 void reply_error(struct stream *s, slice reply, const struct js_failure *f, uint64_t mark)
 {
     uint8_t text[STREAM_FAILURE_MAX];
     struct codec_out out = codec_out_on(text, sizeof(text));
+    if (slice_starts(reply, SLICE_LIT("$MQTT.JSA.")) && !slice_starts(s->config.name, SLICE_LIT("$MQTT_")))
+        s->mqtt_refusals++;
     reply_write_failure(s->config.name, f, &out);
     if (!is_conflict(f) || !is_replicated(s) || s->options.sink.conflict == NULL)
         reply_to_publisher(s, reply, codec_out_slice(&out), mark);

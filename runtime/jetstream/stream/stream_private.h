@@ -116,6 +116,7 @@ struct stream {
     struct codec_out last_id;         /* of the last message that was accepted */
     bool last_id_lost;                /* that message is gone, and nothing has recorded its id */
     struct codec_out proposed_id;     /* of the last message in `inflight` */
+    uint64_t mqtt_refusals;           /* see service.h */
     uint64_t losses;                  /* see stream_losses */
     bool rewound;                     /* a write has failed, and stream_roll_back has yet to succeed */
     struct schedule_table *schedules; /* NULL: the stream has none */

@@ -19,7 +19,10 @@ static void an_outage_shows_and_fails_only_requests(void)
     CU_ASSERT_TRUE(rig_await_system(r, 0, "$SYS.REQ.SERVER.PING.HEALTHZ",
                                     "{\"account\":\"A\",\"stream\":\"S\"}", "\"status_code\":503"));
     bucket->faults.down = false;
-    CU_ASSERT_TRUE(has_first(0) && rig_await_monitor(r, 0, "HEALTHZ", "\"status_code\":200}"));
+    CU_ASSERT_TRUE(
+        has_first(0) &&
+        rig_await_monitor(r, 0, "HEALTHZ", "200,\"midge_warning\":\"1 stream is at or near its limit"));
+    CU_ASSERT_PTR_NULL(strstr(r->reply, "tier"));
     rig_close(r);
 }
 

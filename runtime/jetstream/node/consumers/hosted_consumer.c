@@ -801,16 +801,21 @@ static void stop_engine(struct hosted_consumer *c, enum consumer_end why)
 
 /* A mirror or source asks the stream's next leader for a consumer when a heartbeat shows a missed delivery.
  */
-void hosted_consumer_dismiss(struct hosted_consumer *c)
+void hosted_consumer_turn_copier_away(struct hosted_consumer *c)
 {
     const struct consumer_config *config = consumer_config(c->engine);
     char hdr[96];
-    consumer_end(c->engine, CONSUMER_SHUTDOWN);
     if (!config->direct || config->deliver_subject.len == 0 || replica_leads(c->stream->replica))
         return;
     snprintf(hdr, sizeof hdr, "NATS/1.0 100 Idle Heartbeat\r\nNats-Last-Consumer: %" PRIu64 "\r\n\r\n",
              consumer_store_state(consumer_state_store(c->engine))->delivered.consumer + 1);
     answer(c, config->deliver_subject, SLICE_EMPTY, slice_str(hdr));
+}
+
+void hosted_consumer_dismiss(struct hosted_consumer *c)
+{
+    consumer_end(c->engine, CONSUMER_SHUTDOWN);
+    hosted_consumer_turn_copier_away(c);
 }
 
 void hosted_consumer_suspend(struct hosted_consumer *c, struct consumer_instance *to)

@@ -34,14 +34,26 @@ static void review(struct group_member *m, const struct js_lag *lag, uint32_t le
         (void)handover_begin(&m->handover, to); /* It leads. */
 }
 
+/* A replica whose log has failed gets no more messages. Its heartbeats would tell a mirror or source that
+ * nothing is missing, while the other replicas go on. */
+static void check_copiers(struct hosted_stream *h)
+{
+    if (replica_group(h) == NULL || js_group_state(replica_group(h)).role != RAFT_CLOSED)
+        return;
+    for (size_t i = 0; i < h->consumers.hosted.count; i++)
+        hosted_consumer_turn_copier_away(h->consumers.hosted.items[i].value);
+}
+
 void group_members_review(struct js_shard *s)
 {
     JS_ASSERT_OWNER(s);
     uint32_t leads[JS_LEAD_KINDS] = {0};
     for (struct hosted_stream *h = s->streams; h != NULL; h = h->next) {
         const struct js_lag *lag = h->replica != NULL ? replica_check_lag(h->replica) : NULL;
-        if (h->replica != NULL)
+        if (h->replica != NULL) {
             review(replica_member(h), lag, leads);
+            check_copiers(h);
+        }
         for (struct consumer_replica *r = h->consumers.replicas; r != NULL; r = r->next)
             review(&r->member, lag, leads);
     }

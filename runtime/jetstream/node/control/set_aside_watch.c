@@ -3,7 +3,6 @@
 #include "jetstream/node/hosted/hosted_stream.h"
 
 #define LOOK_EVERY (10 * NS_PER_SECOND)
-#define LOG_EVERY  (86400 * NS_PER_SECOND)
 
 struct js_set_aside {
     struct net_task relist; /* must be first */
@@ -12,7 +11,6 @@ struct js_set_aside {
     struct set_aside_list list;
     _Atomic uint64_t count, bytes; /* [any] */
     struct net_timer timer;
-    int64_t logged; /* monotonic */
 };
 
 static void list_items(struct js_set_aside *w)
@@ -31,20 +29,6 @@ static void list_items(struct js_set_aside *w)
         bytes += list.items[i].bytes;
     atomic_store(&w->count, list.count);
     atomic_store(&w->bytes, bytes);
-}
-
-static void log_totals(struct js_set_aside *w)
-{
-    struct codec_out command = js_out();
-    w->logged = env_mono_ns(w->node->options.env);
-    if (w->list.count == 0)
-        return;
-    owner_put_command(&command, &w->node->root, "set-aside");
-    log_wrn(w->node->options.log,
-            "JetStream has set aside %zu item%s with %llu bytes. To list them, run: %.*s", w->list.count,
-            w->list.count == 1 ? "" : "s", (unsigned long long)atomic_load(&w->bytes),
-            ROOT_TEXT(codec_out_ok(&command) ? codec_out_slice(&command) : SLICE_EMPTY));
-    free(command.ptr);
 }
 
 static bool has_lost_item(const struct js_set_aside *w)
@@ -88,8 +72,6 @@ static void look(void *ctx)
     discard_replaced(w);
     if (has_lost_item(w))
         list_items(w);
-    if (l->now - w->logged >= LOG_EVERY)
-        log_totals(w);
     net_disarm(l, &w->timer);
     if (w->list.count == 0)
         return;
@@ -118,7 +100,6 @@ bool js_set_aside_open(struct js_node *n)
     list_items(w);
     for (size_t i = 0; i < w->list.count; i++)
         reseal_item_or_log(&n->root, &w->list.items[i], n->options.log);
-    log_totals(w);
     return true;
 }
 

@@ -8,6 +8,7 @@
 #include "jetstream/raft_groups/manager.h"
 #include "jetstream/stream/holder.h"
 #include "store/format/hash.h"
+#include "jetstream/node/hosted/hosted_problems.h"
 
 #include <midge/headers.h>
 #include <midge/subject.h>
@@ -31,6 +32,7 @@ struct hosted_queues {
     struct queues *engine;
     struct sub *requests; /* NULL on a follower */
     struct net_timer timer;
+    uint64_t dropped;   /* messages, since the stream was opened */
     uint64_t disk_size; /* 0: not known */
     /* The shares of the replicas' servers, when they were last updated, and the stream's size then. */
     struct peer_share shares[SHARES_MAX];
@@ -230,8 +232,17 @@ static bool is_supported(void *ctx)
 
 static void count_drop(void *ctx)
 {
-    atomic_fetch_add_explicit(&((struct hosted_stream *)ctx)->shard->node->mqtt_dropped, 1,
-                              memory_order_relaxed);
+    struct hosted_stream *h = ctx;
+    h->queues->dropped++;
+    atomic_fetch_add_explicit(&h->shard->node->mqtt_dropped, 1, memory_order_relaxed);
+}
+
+void hosted_queues_find_problems(const struct hosted_stream *h, const struct finding_sink *sink)
+{
+    if (h->queues != NULL && h->queues->dropped > 0)
+        problem_report(sink, PROBLEM_MQTT_DROPPING,
+                       (struct finding){.account = h->account->name, .stamp = h->queues->dropped},
+                       "messages dropped: %llu", (unsigned long long)h->queues->dropped);
 }
 
 static void warn(void *ctx, const char *line)

@@ -2,6 +2,8 @@
 #include "jetstream/node/hosted/hosted_log.h"
 #include "jetstream/source/source.h"
 #include "jetstream/stream/history.h"
+#include "jetstream/node/hosted/hosted_problems.h"
+#include "jetstream/source/problems.h"
 
 /* What may wait to be stored. The origin sends at most a window of flow control for each source. */
 #define WAITING_MSGS  ((size_t)1 << 20)
@@ -280,6 +282,13 @@ void hosted_source_write(struct hosted_stream *h, struct codec_out *mirror, stru
         return;
     sourcing_mirror_write(s->engine, &m, js_shard_now(h->shard));
     sourcing_sources_write(s->engine, &o, js_shard_now(h->shard));
+}
+
+void hosted_source_find_problems(const struct hosted_stream *h, struct finding about,
+                                 const struct finding_sink *sink)
+{
+    if (h->source != NULL && h->source->engine != NULL)
+        sourcing_find_problems(h->source->engine, js_shard_now(h->shard), about, sink);
 }
 
 void hosted_source_leave(struct hosted_stream *h)

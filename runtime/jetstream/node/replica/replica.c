@@ -304,6 +304,19 @@ const char *replica_health_error(const struct replica *r, char text[JS_HEALTH_TE
                            : group_member_health_error(&r->member, text);
 }
 
+struct replica_damage replica_damage_of(const struct replica *r)
+{
+    struct stream_group_status s;
+    struct repair_status repair = {0};
+    if (r->member.group == NULL)
+        return (struct replica_damage){.lost = 0};
+    stream_group_status(r->engine, &s);
+    if (r->repair.engine != NULL)
+        repair_status(r->repair.engine, r->member.stream->shard->loop->now, &repair);
+    return (struct replica_damage){s.broken || js_group_state(r->member.group).role == RAFT_CLOSED,
+                                   repair.damaged, repair.lost};
+}
+
 uint64_t replica_lag(const struct replica *r, slice peer)
 {
     return stream_group_lag(r->engine, peer);

@@ -1,5 +1,6 @@
 /* What a mirror or source makes of messages that no real origin would send, and of a disk that fails. The
  * origin is this test. (tests/clients/sourcing.mjs and origin.mjs have what can be seen from outside.) */
+#include "jetstream/source/problems.h"
 #include "unit/jetstream/stream/stream_rig.h"
 
 #include "jetstream/source/source.h"
@@ -230,6 +231,11 @@ static void test_source_logs_a_gap_when_it_attaches(void)
 }
 
 /* covers: JS-209 JS-212 */
+static void copy_detail(void *text, const struct finding *f)
+{
+    snprintf(text, FINDING_DETAIL_MAX, "%.*s", (int)f->detail.len, (const char *)f->detail.ptr);
+}
+
 static void test_source(void)
 {
     struct world w;
@@ -243,7 +249,10 @@ static void test_source(void)
     deliver(&w, "c", 1, 6, 3); /* there is no room */
     state_is(&w, "2 1 2");
     probe(&w, 6);
-    CU_ASSERT_PTR_NOT_NULL(strstr(w.log, "copies nothing from its source 'O': maximum messages exceeded"));
+    char cause[FINDING_DETAIL_MAX] = "";
+    sourcing_find_problems(w.sourcing, w.rig.now, (struct finding){0},
+                           &(struct finding_sink){copy_detail, cause});
+    CU_ASSERT_STRING_EQUAL(cause, "nothing is copied from O: maximum messages exceeded");
     CU_ASSERT(asks_for(&w, "\"opt_start_seq\":5,"));
     CU_ASSERT_PTR_NOT_NULL(strstr(w.request, "Nats-Stream-Identity: id;"));
     stop(&w);

@@ -2,7 +2,7 @@
  * that make no sense, and the bounds on what is requested. tests/clients/monitoring.mjs has the real servers.
  */
 #include "base/arena.h"
-#include "server/monitor/problems.h"
+#include "server/monitor/survey_problems.h"
 #include "server/monitor/survey_private.h"
 #include "unit.h"
 
@@ -86,7 +86,7 @@ static void merge(void)
     text_init(&banner);
     struct codec_json_writer w = codec_json_writer_on(&banner.out);
     w.keep_html = true;
-    problems_write(&w, survey);
+    survey_write_problems(&w, survey);
     codec_out_byte(&banner.out, '\0');
 }
 
@@ -137,10 +137,10 @@ static void test_damage_on_a_follower_and_limits(void)
     CU_ASSERT(says("1 stream has a damaged replica: S."));
     CU_ASSERT(slice_eq_str(survey->streams.items[0].error, "the replica on s2 is damaged"));
     CU_ASSERT(says("1 account is at or near its limit: A.")); /* three replicas count */
-    CU_ASSERT(says("Server s1 uses 99% of the disk"));
-    CU_ASSERT(says("Server s1 uses 95% of its limit for file storage."));
-    CU_ASSERT(says("Server s1 uses 90% of its limit for connections."));
-    CU_ASSERT(says("A certificate of server s1 expires in 2.0 days."));
+    CU_ASSERT(says("Server s1 has an almost full disk: 99% is in use."));
+    CU_ASSERT(says("Server s1 is at or near its limit for file storage: 95% is in use."));
+    CU_ASSERT(says("Server s1 is at or near its limit for connections: 90% is in use."));
+    CU_ASSERT(says("Server s1 has a certificate that expires soon: 2.0 days are left."));
     CU_ASSERT_FALSE(says("memory"));
     end();
 }

@@ -1,0 +1,753 @@
+#include "base/problem.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+/* Names, kinds and alerts are released, and must not change. */
+const struct problem_row problem_table[PROBLEMS] = {
+    [PROBLEM_NO_QUORUM] =
+        {
+            .name = "no_quorum",
+            .severity = PROBLEM_ERROR,
+            .scope = PROBLEM_OF_CLUSTER,
+            .probe = PROBE_FAILS,
+            .delay = 10,
+            .one = "has lost its quorum",
+            .condition =
+                "Half or more of the meta group's servers are offline, and the server knows no meta leader.",
+            .advice = "Bring back a majority of the servers.",
+            .page = "clustering.md#failures",
+            .alert = "MidgeQuorumLost",
+            .alert_minutes = 1,
+        },
+    [PROBLEM_NO_META_LEADER] =
+        {
+            .name = "no_meta_leader",
+            .severity = PROBLEM_ERROR,
+            .scope = PROBLEM_OF_CLUSTER,
+            .probe = PROBE_FAILS,
+            .delay = 20,
+            .one = "has no meta leader, so streams and consumers cannot be created or changed",
+            .condition = "A majority is online, but the server knows no meta leader.",
+            .advice = "Check the routes between the servers, and read their logs.",
+            .page = "clustering.md#failures",
+            .alert = "MidgeQuorumLost",
+            .alert_minutes = 1,
+        },
+    [PROBLEM_SERVER_OFFLINE] =
+        {
+            .name = "server_offline",
+            .kind = "offline",
+            .severity = PROBLEM_ERROR,
+            .scope = PROBLEM_OF_PEER,
+            .delay = 10,
+            .one = "is offline",
+            .several = "are offline",
+            .condition = "A member of the meta group cannot be reached. The dashboard also reports any other "
+                         "server for 15 minutes after its last route has ended.",
+            .advice = "Start the server, replace it, or remove it with `midge cluster remove`.",
+            .page = "clustering.md#failures",
+            .label = "replica",
+            .alert = "MidgeClusterMemberOffline",
+            .alert_minutes = 1,
+        },
+    [PROBLEM_SERVER_SILENT] =
+        {
+            .name = "server_silent",
+            .kind = "no_reply",
+            .severity = PROBLEM_ERROR,
+            .scope = PROBLEM_OF_SERVER,
+            .one = "does not reply",
+            .condition = "The dashboard gets no reply from a connected server within four seconds, or "
+                         "Prometheus cannot scrape a server.",
+            .advice = "Check that the process runs and can be reached.",
+            .alert = "MidgeServerDown",
+            .alert_minutes = 1,
+            .expression = "up == 0 and on (job, instance) last_over_time(gnatsd_varz_start[1d])",
+        },
+    [PROBLEM_SERVER_UNHEALTHY] =
+        {
+            .name = "server_unhealthy",
+            .kind = "unhealthy",
+            .severity = PROBLEM_ERROR,
+            .scope = PROBLEM_OF_SERVER,
+            .one = "is not healthy",
+            .condition = "The server's `/healthz` fails. The dashboard reports this only of a server that "
+                         "does not name its problems.",
+            .advice = "Read its `/healthz`.",
+            .alert = "MidgeServerUnhealthy",
+            .alert_minutes = 2,
+            .expression = "max by (job, instance) (gnatsd_healthz_status) == 1",
+        },
+    [PROBLEM_JETSTREAM_STALLED] =
+        {
+            .name = "jetstream_stalled",
+            .severity = PROBLEM_ERROR,
+            .scope = PROBLEM_OF_SERVER,
+            .probe = PROBE_FAILS,
+            .delay = 10,
+            .one = "has a JetStream that does not respond",
+            .condition = "A thread of JetStream has waited for the disk for two seconds or more.",
+            .advice = "Check the disk.",
+            .alert = "MidgeJetStreamStalled",
+            .alert_minutes = 1,
+        },
+    [PROBLEM_MEMBER_UNFIT] =
+        {
+            .name = "member_unfit",
+            .severity = PROBLEM_ERROR,
+            .scope = PROBLEM_OF_SERVER,
+            .probe = PROBE_FAILS,
+            .delay = 30,
+            .one = "cannot take its part in JetStream",
+            .condition =
+                "The store directory is gone, or the server is not a current member of the meta group: it "
+                "lags, was removed, has a wrong clock, or waits for the cluster to adopt its streams.",
+            .advice = "Remove the cause that the problem names.",
+            .page = "clustering.md#failures",
+            .alert = "MidgeMemberUnfit",
+            .alert_minutes = 2,
+        },
+    [PROBLEM_HUB_UNREACHABLE] =
+        {
+            .name = "hub_unreachable",
+            .severity = PROBLEM_ERROR,
+            .scope = PROBLEM_OF_SERVER,
+            .delay = 15,
+            .one = "cannot reach a hub",
+            .condition = "A configured leaf node remote has no connection.",
+            .advice = "Check the hub, the network, and the remote's URL and credentials. The log has the "
+                      "error of the connection.",
+            .alert = "MidgeHubUnreachable",
+            .alert_minutes = 1,
+        },
+    [PROBLEM_GATEWAY_UNREACHABLE] =
+        {
+            .name = "gateway_unreachable",
+            .severity = PROBLEM_ERROR,
+            .scope = PROBLEM_OF_SERVER,
+            .delay = 15,
+            .one = "cannot reach a gateway",
+            .condition = "A configured gateway has no outbound connection.",
+            .advice = "Check the other cluster, the network, and the gateway's URLs. The log has the error "
+                      "of the connection.",
+            .alert = "MidgeGatewayUnreachable",
+            .alert_minutes = 1,
+        },
+    [PROBLEM_PUBLISHES_REFUSED] =
+        {
+            .name = "publishes_refused",
+            .severity = PROBLEM_ERROR,
+            .scope = PROBLEM_OF_SERVER,
+            .lasts = 60,
+            .one = "refuses publishes for lack of room",
+            .condition = "A stream has refused a message because of `max_file_store`, `max_memory_store` or "
+                         "the memory limit of the process.",
+            .advice = "Raise that limit, or purge or limit streams.",
+            .page = "jetstream.md#limits",
+            .alert = "MidgePublishesRefused",
+        },
+    [PROBLEM_STORAGE_NEAR_LIMIT] =
+        {
+            .name = "storage_near_limit",
+            .kind = "storage",
+            .severity = PROBLEM_ERROR,
+            .scope = PROBLEM_OF_SERVER,
+            .one = "is at or near its limit for file storage",
+            .condition = "Streams use 90% of `max_file_store`.",
+            .advice = "Raise the limit, or purge or limit streams.",
+            .page = "jetstream.md#limits",
+            .alert = "MidgeStorageNearLimit",
+            .alert_minutes = 1,
+        },
+    [PROBLEM_MEMORY_NEAR_LIMIT] =
+        {
+            .name = "memory_near_limit",
+            .kind = "memory",
+            .severity = PROBLEM_ERROR,
+            .scope = PROBLEM_OF_SERVER,
+            .one = "is at or near its limit for memory storage",
+            .condition = "Streams use 90% of `max_memory_store`.",
+            .advice = "Raise the limit, or purge or limit streams.",
+            .page = "jetstream.md#limits",
+            .alert = "MidgeMemoryNearLimit",
+            .alert_minutes = 1,
+        },
+    [PROBLEM_DISK_ALMOST_FULL] =
+        {
+            .name = "disk_almost_full",
+            .kind = "disk",
+            .severity = PROBLEM_ERROR,
+            .scope = PROBLEM_OF_SERVER,
+            .one = "has an almost full disk",
+            .condition = "The file system of the store is 90% full.",
+            .advice = "Add space, or lower the limits of streams.",
+            .alert = "MidgeDiskAlmostFull",
+            .alert_minutes = 1,
+        },
+    [PROBLEM_DISK_FILLING_UP] =
+        {
+            .name = "disk_filling_up",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_SERVER,
+            .one = "has a disk that will be full within four hours",
+            .condition = "Prometheus finds the disk 60% full, and full within four hours at the rate of the "
+                         "last hour.",
+            .advice = "Add space, or lower the limits of streams.",
+            .alert = "MidgeDiskFillingUp",
+            .alert_minutes = 5,
+            .expression = "predict_linear(gnatsd_varz_midge_store_free_bytes[1h], 4 * 3600) < 0 and "
+                          "gnatsd_varz_midge_store_free_bytes / gnatsd_varz_midge_store_size_bytes < 0.4",
+        },
+    [PROBLEM_DISK_SLOW] =
+        {
+            .name = "disk_slow",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_SERVER,
+            .one = "has a slow disk",
+            .condition = "Prometheus finds that one fsync in a hundred takes more than half a second.",
+            .advice = "Check the disk, and what else uses it.",
+            .alert = "MidgeDiskSlow",
+            .alert_minutes = 10,
+            .expression = "histogram_quantile(0.99, sum by (job, instance, le) "
+                          "(rate(gnatsd_disk_sync_seconds_bucket[5m]))) > 0.5",
+        },
+    [PROBLEM_CONNECTIONS_NEAR_LIMIT] =
+        {
+            .name = "connections_near_limit",
+            .kind = "connections",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_SERVER,
+            .one = "is at or near its limit for connections",
+            .condition = "Clients use 90% of `max_connections`.",
+            .advice = "Raise the limit, or find the clients in `/connz`.",
+            .alert = "MidgeConnectionsNearLimit",
+            .alert_minutes = 5,
+        },
+    [PROBLEM_SLOW_CONSUMERS] =
+        {
+            .name = "slow_consumers",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_SERVER,
+            .lasts = 300,
+            .one = "has clients that do not read fast enough",
+            .condition = "A client has been a slow consumer.",
+            .advice = "Find the clients in the log or in `/connz?state=closed`, and let them read faster or "
+                      "subscribe to less.",
+            .alert = "MidgeSlowConsumers",
+        },
+    [PROBLEM_RELOAD_FAILED] =
+        {
+            .name = "reload_failed",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_SERVER,
+            .one = "could not reload, and runs with its old configuration",
+            .condition = "The last reload was refused.",
+            .advice = "The log gives the reason. Correct the configuration and reload, because a restart may "
+                      "fail too.",
+            .alert = "MidgeReloadFailed",
+            .alert_minutes = 5,
+        },
+    [PROBLEM_CERTIFICATE_EXPIRED] =
+        {
+            .name = "certificate_expired",
+            .kind = "certificate",
+            .severity = PROBLEM_ERROR,
+            .scope = PROBLEM_OF_SERVER,
+            .one = "has a certificate that has expired",
+            .condition = "A certificate in the configuration has expired.",
+            .advice = "Renew it and reload.",
+            .alert = "MidgeCertificateExpiring",
+            .alert_minutes = 5,
+        },
+    [PROBLEM_CERTIFICATE_EXPIRING] =
+        {
+            .name = "certificate_expiring",
+            .kind = "certificate",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_SERVER,
+            .one = "has a certificate that expires soon",
+            .condition = "A certificate in the configuration expires within 14 days.",
+            .advice = "Renew it and reload.",
+            .alert = "MidgeCertificateExpiring",
+            .alert_minutes = 5,
+        },
+    [PROBLEM_OIDC_ISSUER_FAILING] =
+        {
+            .name = "oidc_issuer_failing",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_SERVER,
+            .probe = PROBE_WARNS,
+            .one = "cannot get the keys of an OIDC issuer",
+            .condition = "The last fetch of an issuer's keys has failed, or has brought no usable key.",
+            .advice = "The log gives the reason. Logins fail once the issuer changes its keys or the server "
+                      "restarts.",
+            .page = "oidc.md#keys-and-outages",
+            .label = "issuer",
+            .alert = "MidgeOidcIssuerFailing",
+            .alert_minutes = 5,
+        },
+    [PROBLEM_DATA_SET_ASIDE] =
+        {
+            .name = "data_set_aside",
+            .kind = "set_aside",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_SERVER,
+            .one = "has set data aside",
+            .condition = "The store has streams or consumers that were set aside.",
+            .advice = "Restore or discard the items.",
+            .page = "reconfiguring.md#data-that-was-set-aside",
+            .alert = "MidgeDataSetAside",
+            .alert_minutes = 5,
+        },
+    [PROBLEM_TIER_UNUSABLE] =
+        {
+            .name = "tier_unusable",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_SERVER,
+            .probe = PROBE_WARNS,
+            .one = "cannot use its tier",
+            .condition = "The tier has failed its check since the last start or reload.",
+            .advice = "Check the bucket and its credentials. The disk fills until the tier works.",
+            .page = "tiered-storage.md#monitoring",
+            .alert = "MidgeTierUnusable",
+            .alert_minutes = 2,
+        },
+    [PROBLEM_SERIES_OMITTED] =
+        {
+            .name = "series_omitted",
+            .severity = PROBLEM_NOTE,
+            .scope = PROBLEM_OF_SERVER,
+            .one = "has streams or consumers without series",
+            .condition = "Prometheus finds that `/metrics` omits some accounts, streams, consumers or "
+                         "sources. Their problems are still reported.",
+            .advice = "Use `/clusterz` for their numbers.",
+            .alert = "MidgeSeriesOmitted",
+            .alert_minutes = 60,
+            .expression = "max by (job, instance) ({__name__=~\"jetstream_server_omitted_.+\"}) > 0",
+        },
+    [PROBLEM_ACCOUNT_MISSING] =
+        {
+            .name = "account_missing",
+            .severity = PROBLEM_ERROR,
+            .scope = PROBLEM_OF_ACCOUNT,
+            .probe = PROBE_FAILS,
+            .delay = 20,
+            .one = "has streams, but is unknown",
+            .several = "have streams, but are unknown",
+            .condition = "The server has streams of an account that it cannot find.",
+            .advice = "Add the account to the configuration again, or repair the resolver.",
+            .alert = "MidgeAccountMissing",
+            .alert_minutes = 2,
+        },
+    [PROBLEM_ACCOUNT_WITHDRAWN] =
+        {
+            .name = "account_withdrawn",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_ACCOUNT,
+            .probe = PROBE_FAILS_NAMED,
+            .one = "has streams, but no valid JWT that grants storage",
+            .several = "have streams, but no valid JWT that grants storage",
+            .condition = "The JWT of an account with streams was deleted, has expired, or grants no storage.",
+            .advice = "Push a new JWT, or purge the account.",
+            .alert = "MidgeAccountWithdrawn",
+            .alert_minutes = 5,
+        },
+    [PROBLEM_ACCOUNT_NEAR_LIMIT] =
+        {
+            .name = "account_near_limit",
+            .kind = "full",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_ACCOUNT,
+            .one = "is at or near its limit",
+            .several = "are at or near their limits",
+            .condition = "The account uses 90% of its limit for file or memory storage.",
+            .advice = "Raise the account's limit, or purge or limit its streams.",
+            .page = "jetstream.md#limits",
+            .alert = "MidgeAccountStorageNearLimit",
+            .alert_minutes = 5,
+        },
+    [PROBLEM_MQTT_DROPPING] =
+        {
+            .name = "mqtt_dropping",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_ACCOUNT,
+            .lasts = 300,
+            .one = "has MQTT queues that drop messages",
+            .several = "have MQTT queues that drop messages",
+            .condition = "The queue of an MQTT session has dropped a message at its limit.",
+            .advice = "Find the sessions with `midge mqtt ls`. Reconnect or remove them, or raise the limits "
+                      "of the queues.",
+            .page = "mqtt-websocket.md",
+            .alert = "MidgeMqttDropping",
+        },
+    [PROBLEM_STREAM_OFFLINE] =
+        {
+            .name = "stream_offline",
+            .kind = "offline",
+            .severity = PROBLEM_ERROR,
+            .scope = PROBLEM_OF_STREAM,
+            .probe = PROBE_FAILS_NAMED,
+            .delay = 20,
+            .one = "is offline",
+            .several = "are offline",
+            .condition = "None of the stream's servers is online, or this version cannot run the stream.",
+            .advice = "Start one of its servers, or run the version that has created it.",
+            .page = "clustering.md#failures",
+            .alert = "MidgeStreamOffline",
+            .alert_minutes = 1,
+        },
+    [PROBLEM_STREAM_AWAITS_VOLUME] =
+        {
+            .name = "stream_awaits_volume",
+            .kind = "offline",
+            .severity = PROBLEM_ERROR,
+            .scope = PROBLEM_OF_STREAM,
+            .probe = PROBE_FAILS_NAMED,
+            .one = "is offline, and waits for a lost volume",
+            .several = "are offline, and wait for a lost volume",
+            .condition =
+                "The server has started on an empty or older volume, and the stream has no other replica.",
+            .advice = "Mount the volume, delete the stream, or give the lost messages up with `midge cluster "
+                      "begin-again`.",
+            .page = "reconfiguring.md#give-up-a-lost-volume",
+            .alert = "MidgeStreamOffline",
+            .alert_minutes = 1,
+        },
+    [PROBLEM_STREAM_NO_LEADER] =
+        {
+            .name = "stream_no_leader",
+            .kind = "no_leader",
+            .severity = PROBLEM_ERROR,
+            .scope = PROBLEM_OF_STREAM,
+            .probe = PROBE_FAILS,
+            .delay = 20,
+            .one = "has no leader",
+            .several = "have no leader",
+            .condition = "The stream's replicas have no quorum, or elect no leader.",
+            .advice = "Bring back a majority of its servers.",
+            .page = "clustering.md#failures",
+            .alert = "MidgeStreamsWithoutLeader",
+            .alert_minutes = 1,
+        },
+    [PROBLEM_STREAM_FAILED] =
+        {
+            .name = "stream_failed",
+            .kind = "unhealthy",
+            .severity = PROBLEM_ERROR,
+            .scope = PROBLEM_OF_STREAM,
+            .probe = PROBE_FAILS,
+            .one = "has failed",
+            .several = "have failed",
+            .condition = "The stream could not be recovered, cannot write, or has files that cannot be read.",
+            .advice = "Check the disk. `midge store verify` examines the files.",
+            .alert = "MidgeStreamFailed",
+            .alert_minutes = 1,
+        },
+    [PROBLEM_STREAM_NOT_READY] =
+        {
+            .name = "stream_not_ready",
+            .kind = "unhealthy",
+            .severity = PROBLEM_ERROR,
+            .scope = PROBLEM_OF_STREAM,
+            .probe = PROBE_FAILS,
+            .delay = 30,
+            .one = "does not run yet",
+            .several = "do not run yet",
+            .condition = "A stream of this server is still being opened, or waits for something that the "
+                         "problem names.",
+            .advice = "Wait while the log reports progress. Otherwise remove the cause.",
+            .alert = "MidgeStreamNotReady",
+            .alert_minutes = 2,
+        },
+    [PROBLEM_STREAM_STUCK] =
+        {
+            .name = "stream_stuck",
+            .kind = "unhealthy",
+            .severity = PROBLEM_ERROR,
+            .scope = PROBLEM_OF_STREAM,
+            .delay = 20,
+            .one = "confirms no messages",
+            .several = "confirm no messages",
+            .condition = "Messages wait for the disk or for a quorum, and none of them is confirmed.",
+            .advice = "Check the disks of its servers.",
+            .alert = "MidgeStreamStuck",
+            .alert_minutes = 1,
+        },
+    [PROBLEM_MESSAGES_LOST] =
+        {
+            .name = "messages_lost",
+            .severity = PROBLEM_ERROR,
+            .scope = PROBLEM_OF_STREAM,
+            .lasts = 3600,
+            .one = "has lost messages",
+            .several = "have lost messages",
+            .condition = "No replica had an intact copy of damaged messages.",
+            .advice = "Check the disks, and publish the messages again or restore a backup.",
+            .page = "clustering.md#failures",
+            .alert = "MidgeMessagesLost",
+        },
+    [PROBLEM_MQTT_REFUSED] =
+        {
+            .name = "mqtt_refused",
+            .kind = "full",
+            .severity = PROBLEM_ERROR,
+            .scope = PROBLEM_OF_STREAM,
+            .lasts = 60,
+            .one = "refuses the messages of MQTT devices",
+            .several = "refuse the messages of MQTT devices",
+            .condition = "A stream has refused an MQTT message that it captures. A device with MQTT 3.1.1 is "
+                         "then disconnected.",
+            .advice = "Make room in the stream, or let it discard old messages.",
+            .page = "mqtt-websocket.md",
+            .alert = "MidgeMqttRefused",
+        },
+    [PROBLEM_STREAM_DAMAGED] =
+        {
+            .name = "stream_damaged",
+            .kind = "damaged",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_STREAM,
+            .probe = PROBE_FAILS,
+            .one = "has a damaged replica",
+            .several = "have a damaged replica",
+            .condition = "A replica lacks messages because of damage, and is not repaired yet.",
+            .advice = "Check the disk. The damage is repaired when a replica with the messages is online.",
+            .page = "clustering.md#failures",
+            .alert = "MidgeStreamDamaged",
+            .alert_minutes = 5,
+        },
+    [PROBLEM_STREAM_DEGRADED] =
+        {
+            .name = "stream_degraded",
+            .kind = "degraded",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_STREAM,
+            .probe = PROBE_FAILS,
+            .delay = 120,
+            .one = "has a replica that is offline or behind",
+            .several = "have a replica that is offline or behind",
+            .condition = "The server's replica is not current with its leader. The dashboard also reports "
+                         "replicas on offline servers.",
+            .advice = "Check that server, its disk and its network.",
+            .alert = "MidgeReplicasBehind",
+            .alert_minutes = 8,
+        },
+    [PROBLEM_TIER_FAILING] =
+        {
+            .name = "tier_failing",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_STREAM,
+            .probe = PROBE_FAILS_NAMED,
+            .one = "has trouble with its tier",
+            .several = "have trouble with their tier",
+            .condition = "The stream cannot use its tier, or its uploads are late.",
+            .advice = "Check the bucket and its credentials. The disk fills until the tier works.",
+            .page = "tiered-storage.md#monitoring",
+            .alert = "MidgeTierFailing",
+            .alert_minutes = 2,
+        },
+    [PROBLEM_COPY_STOPPED] =
+        {
+            .name = "copy_stopped",
+            .kind = "not_copying",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_STREAM,
+            .delay = 10,
+            .one = "has a mirror or source that has stopped",
+            .several = "have a mirror or source that has stopped",
+            .condition = "A mirror or source has an error, has no room, or has heard nothing from its origin "
+                         "for 15 seconds.",
+            .advice = "Bring the origin back, or remove the cause that the problem names.",
+            .page = "mirrors.md#when-the-origin-changes",
+            .alert = "MidgeCopyStopped",
+            .alert_minutes = 5,
+        },
+    [PROBLEM_COPY_LAGGING] =
+        {
+            .name = "copy_lagging",
+            .kind = "lagging",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_STREAM,
+            .delay = 120,
+            .one = "is far behind its origin",
+            .several = "are far behind their origins",
+            .condition = "A mirror or source is 10,000 messages behind.",
+            .advice = "Check the link to the origin, and the disk.",
+            .page = "mirrors.md",
+            .alert = "MidgeCopyLagging",
+            .alert_minutes = 13,
+        },
+    [PROBLEM_STREAM_FULL] =
+        {
+            .name = "stream_full",
+            .kind = "full",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_STREAM,
+            .one = "is at or near its limit",
+            .several = "are at or near their limits",
+            .condition = "A stream that discards new messages, and is not sealed, uses 90% of `max_msgs` or "
+                         "`max_bytes`.",
+            .advice = "Raise the limit, or remove messages.",
+            .page = "jetstream.md#limits",
+            .alert = "MidgeStreamFull",
+            .alert_minutes = 5,
+        },
+    [PROBLEM_CONSUMER_OFFLINE] =
+        {
+            .name = "consumer_offline",
+            .kind = "offline",
+            .severity = PROBLEM_ERROR,
+            .scope = PROBLEM_OF_CONSUMER,
+            .delay = 20,
+            .one = "is offline",
+            .several = "are offline",
+            .condition = "None of the consumer's servers is online, or its server cannot run it.",
+            .advice = "Start one of its servers, or create the consumer again.",
+            .page = "clustering.md#failures",
+            .alert = "MidgeConsumerOffline",
+            .alert_minutes = 2,
+        },
+    [PROBLEM_CONSUMER_NO_LEADER] =
+        {
+            .name = "consumer_no_leader",
+            .kind = "no_leader",
+            .severity = PROBLEM_ERROR,
+            .scope = PROBLEM_OF_CONSUMER,
+            .probe = PROBE_FAILS,
+            .delay = 20,
+            .one = "has no leader",
+            .several = "have no leader",
+            .condition = "The consumer's replicas have no quorum, or elect no leader.",
+            .advice = "Bring back a majority of its servers.",
+            .page = "clustering.md#failures",
+            .alert = "MidgeConsumersWithoutLeader",
+            .alert_minutes = 2,
+        },
+    [PROBLEM_CONSUMER_DEGRADED] =
+        {
+            .name = "consumer_degraded",
+            .kind = "degraded",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_CONSUMER,
+            .probe = PROBE_FAILS,
+            .delay = 120,
+            .one = "has a replica that is offline or behind",
+            .several = "have a replica that is offline or behind",
+            .condition = "The server's replica is not current with its leader. The dashboard also reports "
+                         "replicas on offline servers.",
+            .advice = "Check that server, its disk and its network.",
+            .alert = "MidgeReplicasBehind",
+            .alert_minutes = 8,
+        },
+    [PROBLEM_DEAD_LETTERS_FAILING] =
+        {
+            .name = "dead_letters_failing",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_CONSUMER,
+            .delay = 10,
+            .one = "cannot store its dead letters",
+            .several = "cannot store their dead letters",
+            .condition = "The last attempt to store a dead letter has failed.",
+            .advice = "Create the dead-letter stream, or make room in it.",
+            .alert = "MidgeDeadLettersFailing",
+            .alert_minutes = 2,
+        },
+    [PROBLEM_KEY_STOPPED] =
+        {
+            .name = "key_stopped",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_CONSUMER,
+            .one = "has keys that a dead letter has stopped",
+            .several = "have keys that a dead letter has stopped",
+            .condition = "A dead letter holds its key, so the key's later messages wait.",
+            .advice = "Redrive or release the dead letter.",
+            .page = "ordering.md",
+            .alert = "MidgeKeyStopped",
+            .alert_minutes = 2,
+        },
+    [PROBLEM_LOOK_AHEAD_FULL] =
+        {
+            .name = "look_ahead_full",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_CONSUMER,
+            .delay = 30,
+            .one = "is held up by blocked keys",
+            .several = "are held up by blocked keys",
+            .condition = "The messages that wait for blocked keys have used up the look-ahead, and the "
+                         "consumer gets no ack.",
+            .advice = "Find the worker that does not acknowledge.",
+            .page = "ordering.md#look-ahead",
+            .alert = "MidgeOrderingLookAheadFull",
+            .alert_minutes = 5,
+        },
+    [PROBLEM_CONSUMER_STALLED] =
+        {
+            .name = "consumer_stalled",
+            .kind = "stalled",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_CONSUMER,
+            .delay = 30,
+            .one = "is stalled at max_ack_pending",
+            .several = "are stalled at max_ack_pending",
+            .condition = "The consumer is at `max_ack_pending` and gets no ack, while messages wait and the "
+                         "oldest one is redelivered.",
+            .advice = "Find the worker that does not acknowledge.",
+            .alert = "MidgeConsumerStalled",
+            .alert_minutes = 15,
+        },
+    [PROBLEM_MESSAGE_STUCK] =
+        {
+            .name = "message_stuck",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_CONSUMER,
+            .delay = 1500,
+            .one = "has a message that is redelivered, but never acknowledged",
+            .several = "have a message that is redelivered, but never acknowledged",
+            .condition =
+                "The consumer's oldest unacknowledged message has been redelivered, and stays the oldest.",
+            .advice = "Find out why the workers fail on it, or set `max_deliver`.",
+            .alert = "MidgeConsumerStalled",
+        },
+    [PROBLEM_CONSUMER_UNREAD] =
+        {
+            .name = "consumer_unread",
+            .kind = "unread",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_CONSUMER,
+            .one = "has messages that no client reads",
+            .several = "have messages that no client reads",
+            .condition = "Messages wait in a durable consumer, and no client has used it for a minute, nor "
+                         "within `ack_wait` if it has unacknowledged messages.",
+            .advice = "Start its workers, or pause or delete it.",
+            .alert = "MidgeConsumerUnread",
+            .alert_minutes = 15,
+        },
+};
+
+enum problem problem_named(slice name)
+{
+    int p = 0;
+    while (p < PROBLEMS && !slice_eq_str(name, problem_table[p].name))
+        p++;
+    return (enum problem)p;
+}
+
+const char *problem_severity_name(enum problem_severity severity)
+{
+    static const char *const names[PROBLEM_SEVERITIES] = {"error", "warning", "note"};
+    return names[severity];
+}
+
+void problem_report(const struct finding_sink *sink, enum problem problem, struct finding f, const char *fmt,
+                    ...)
+{
+    char detail[FINDING_DETAIL_MAX];
+    va_list args;
+    va_start(args, fmt);
+    vsnprintf(detail, sizeof detail, fmt, args);
+    va_end(args);
+    f.problem = problem;
+    f.detail = slice_str(detail);
+    sink->take(sink->ctx, &f);
+}

@@ -1,0 +1,162 @@
+/* problem.h: the table of problems, and the findings by which code reports one.
+ *
+ * A *problem* is a row of the table: a condition on which an operator must act. A *finding* says that the
+ * condition holds now for one server, account, stream or consumer. Code that knows a condition reports
+ * findings when a scan asks for them, and neither logs them nor remembers that it has.
+ * server/monitor/problem_book.h turns findings into problems that begin and end, and every channel reads that
+ * book and this table.
+ *
+ * To add a row, add its name here and its texts in problem.c, report it, give it a case in
+ * tests/cases/problems/, and run `UPDATE=1 build/release/tests/test_problem_pages`.
+ *
+ * The table is constant, and any thread may use the functions. */
+#ifndef BASE_PROBLEM_H
+#define BASE_PROBLEM_H
+
+#include <midge/slice.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+/* The thresholds of the conditions. */
+#define PROBLEM_NEARLY_FULL 0.9 /* of a limit */
+enum {
+    PROBLEM_CERTIFICATE_DAYS = 14,
+    PROBLEM_COPY_LAG = 10000,  /* messages */
+    PROBLEM_STALL_SECONDS = 30 /* without an ack */
+};
+
+/* Within a severity, the channels list problems in this order. */
+enum problem {
+    PROBLEM_NO_QUORUM,
+    PROBLEM_NO_META_LEADER,
+    PROBLEM_SERVER_OFFLINE,
+    PROBLEM_SERVER_SILENT,
+    PROBLEM_SERVER_UNHEALTHY,
+    PROBLEM_JETSTREAM_STALLED,
+    PROBLEM_MEMBER_UNFIT,
+    PROBLEM_HUB_UNREACHABLE,
+    PROBLEM_GATEWAY_UNREACHABLE,
+    PROBLEM_PUBLISHES_REFUSED,
+    PROBLEM_STORAGE_NEAR_LIMIT,
+    PROBLEM_MEMORY_NEAR_LIMIT,
+    PROBLEM_DISK_ALMOST_FULL,
+    PROBLEM_DISK_FILLING_UP,
+    PROBLEM_DISK_SLOW,
+    PROBLEM_CONNECTIONS_NEAR_LIMIT,
+    PROBLEM_SLOW_CONSUMERS,
+    PROBLEM_RELOAD_FAILED,
+    PROBLEM_CERTIFICATE_EXPIRED,
+    PROBLEM_CERTIFICATE_EXPIRING,
+    PROBLEM_OIDC_ISSUER_FAILING,
+    PROBLEM_DATA_SET_ASIDE,
+    PROBLEM_TIER_UNUSABLE,
+    PROBLEM_SERIES_OMITTED,
+
+    PROBLEM_ACCOUNT_MISSING,
+    PROBLEM_ACCOUNT_WITHDRAWN,
+    PROBLEM_ACCOUNT_NEAR_LIMIT,
+    PROBLEM_MQTT_DROPPING,
+
+    PROBLEM_STREAM_OFFLINE,
+    PROBLEM_STREAM_AWAITS_VOLUME,
+    PROBLEM_STREAM_NO_LEADER,
+    PROBLEM_STREAM_FAILED,
+    PROBLEM_STREAM_NOT_READY,
+    PROBLEM_STREAM_STUCK,
+    PROBLEM_MESSAGES_LOST,
+    PROBLEM_MQTT_REFUSED,
+    PROBLEM_STREAM_DAMAGED,
+    PROBLEM_STREAM_DEGRADED,
+    PROBLEM_TIER_FAILING,
+    PROBLEM_COPY_STOPPED,
+    PROBLEM_COPY_LAGGING,
+    PROBLEM_STREAM_FULL,
+
+    PROBLEM_CONSUMER_OFFLINE,
+    PROBLEM_CONSUMER_NO_LEADER,
+    PROBLEM_CONSUMER_DEGRADED,
+    PROBLEM_DEAD_LETTERS_FAILING,
+    PROBLEM_KEY_STOPPED,
+    PROBLEM_LOOK_AHEAD_FULL,
+    PROBLEM_CONSUMER_STALLED,
+    PROBLEM_MESSAGE_STUCK,
+    PROBLEM_CONSUMER_UNREAD,
+    PROBLEMS
+};
+
+enum problem_severity { PROBLEM_ERROR, PROBLEM_WARNING, PROBLEM_NOTE, PROBLEM_SEVERITIES };
+
+/* What a finding is about. */
+enum problem_scope {
+    PROBLEM_OF_CLUSTER,
+    PROBLEM_OF_PEER,   /* the server that the finding's `subject` names */
+    PROBLEM_OF_SERVER, /* the server that reports it */
+    PROBLEM_OF_ACCOUNT,
+    PROBLEM_OF_STREAM,
+    PROBLEM_OF_CONSUMER,
+};
+
+/* What a finding does to /healthz, which does not wait for the row's delay. */
+enum problem_probe {
+    PROBE_PASSES,
+    PROBE_WARNS,       /* It is the `midge_warning` at once. */
+    PROBE_FAILS_NAMED, /* It warns, and fails a check that names its account or stream. */
+    PROBE_FAILS,
+};
+
+struct problem_row {
+    const char *name;
+    const char *kind; /* its released name in /clusterz, which is also the state of its items; NULL: `name` */
+    enum problem_severity severity;
+    enum problem_scope scope;
+    enum problem_probe probe;
+    /* The problem begins when a finding has lasted `delay` seconds, and ends with the finding. A row with
+     * `lasts` is about events: it also ends so many seconds after the finding's stamp has changed. */
+    int delay, lasts;
+    const char *one, *several; /* the predicate of a sentence; `several` is NULL for a server or cluster */
+    const char *condition;     /* for the manual */
+    const char *advice;
+    const char *page;  /* of the manual, relative to docs/; may be NULL */
+    const char *label; /* of the metric, for a finding's subject; NULL: "subject" */
+    const char *alert;
+    int alert_minutes; /* how long the problem must last before the alert fires */
+    /* Set only for what a server cannot see of itself: the PromQL expression by which Prometheus finds it. */
+    const char *expression;
+};
+
+extern const struct problem_row problem_table[PROBLEMS];
+
+/* Returns the problem of that name, or PROBLEMS. */
+enum problem problem_named(slice name);
+/* Returns "error", "warning" or "note". */
+const char *problem_severity_name(enum problem_severity);
+
+/* Its texts are borrowed for the call that passes it. */
+struct finding {
+    enum problem problem;
+    slice account, stream, consumer; /* as far as the row's scope has them */
+    slice subject;                   /* tells the findings of one item apart: a peer, a hub, an origin */
+    slice detail;                    /* the cause, without a final period; may be empty */
+    uint64_t stamp;                  /* When it changes, the finding counts as new. */
+    bool passes_probe;               /* It does not concern this server's readiness, whatever its row says. */
+    bool is_predicate;               /* The health check puts `detail` directly after the stream's name. */
+};
+
+struct finding_sink {
+    void (*take)(void *ctx, const struct finding *);
+    void *ctx;
+};
+
+enum { FINDING_DETAIL_MAX = 1024 }; /* bytes; a longer detail is cut */
+
+/* Passes the finding on as that problem, with the formatted text as its detail. */
+__attribute__((format(printf, 4, 5))) void problem_report(const struct finding_sink *, enum problem,
+                                                          struct finding, const char *fmt, ...);
+
+/* Returns whether so much of the limit is used that it is a problem. A limit of 0 or less is none. */
+static inline bool problem_is_near_limit(double used, double limit)
+{
+    return limit > 0 && used >= PROBLEM_NEARLY_FULL * limit;
+}
+
+#endif

@@ -1,0 +1,114 @@
+#include "jetstream/consumer/problems.h"
+
+#include "jetstream/consumer/consumer_private.h"
+
+#define UNREAD_AFTER  (60 * SEC)
+#define MARKS_SKIPPED 16 /* in the search for the oldest unacknowledged message */
+
+/* ---- a backlog without a reader ---- */
+
+/* An ephemeral consumer ends when it is abandoned. MQTT's own consumers wait for devices that may be away. */
+static bool needs_reader(const struct consumer *c)
+{
+    return c->config.durable_name.len > 0 && !c->config.direct &&
+           !(is_push(c) && slice_starts(c->stream->config->name, SLICE_LIT("$MQTT_")));
+}
+
+static bool lacks_reader(const struct consumer *c, int64_t now)
+{
+    return (is_push(c) ? !c->bound : c->waiting.count == 0) && needs_reader(c) && !consumer_paused(c, now);
+}
+
+static bool has_backlog(const struct consumer *c)
+{
+    return num_pending(c) + seq_queue_count(&c->again) > 0;
+}
+
+/* Returns how long a worker may take for a job without a sign of life. */
+static int64_t longest_ack_wait(const struct consumer *c)
+{
+    const struct codec_json_ints *backoff = &c->config.backoff;
+    int64_t last = backoff->count > 0 ? backoff->items[backoff->count - 1] : 0;
+    return span(last > c->config.ack_wait ? last : c->config.ack_wait);
+}
+
+void watch_readers(struct consumer *c, int64_t now)
+{
+    if (c->timers[TIMER_UNREAD] == CONSUMER_IDLE && !c->unread && lacks_reader(c, now) &&
+        (c->next <= c->stream->visible || has_backlog(c)))
+        set_timer(c, TIMER_UNREAD, now + UNREAD_AFTER);
+}
+
+void check_readers(struct consumer *c, int64_t now)
+{
+    if (!count_new(c) || !lacks_reader(c, now) || !has_backlog(c))
+        return;
+    bool is_working = consumer_state_unacked(state_of(c)) > seq_queue_count(&c->again);
+    int64_t patience = is_working && longest_ack_wait(c) > UNREAD_AFTER ? longest_ack_wait(c) : UNREAD_AFTER;
+    if (now - c->last_use < patience) {
+        int64_t due = c->last_use + patience;
+        set_timer(c, TIMER_UNREAD, due < now + UNREAD_AFTER ? due : now + UNREAD_AFTER);
+        return;
+    }
+    c->unread = true;
+}
+
+bool is_unread(const struct consumer *c, int64_t now)
+{
+    return c->unread && lacks_reader(c, now) && has_backlog(c);
+}
+
+/* ---- messages that are not acknowledged ---- */
+
+/* Returns the sequence of the oldest unacknowledged message, or 0. */
+static uint64_t oldest_unacked(const struct consumer *c)
+{
+    const struct seqmap *pending = &state_of(c)->pending;
+    const struct seqmap_entry *e = seqmap_after(pending, 0);
+    for (int i = 0; e != NULL && consumer_is_mark(e->b) && i < MARKS_SKIPPED; i++)
+        e = seqmap_after(pending, e->key);
+    return e == NULL || consumer_is_mark(e->b) ? 0 : e->key;
+}
+
+/* A job that is within its first ack_wait is not late, however long that is. A long job may also need a
+ * second attempt, as after a restart, and a worker that has asked for a delay is alive. */
+static bool has_failed_attempts(const struct consumer *c, uint64_t seq)
+{
+    uint64_t allowed = ack_wait_of(c, seq) > PROBLEM_STALL_SECONDS * SEC ? 1 : 0;
+    return redeliveries_of(c, seq) > allowed && remark_on(c, REMARK_DELAYED, seq).a == 0;
+}
+
+/* The stamps restart the rows' delays whenever the consumer makes progress. */
+static void find_late_acks(const struct consumer *c, struct finding about, const struct finding_sink *sink)
+{
+    uint64_t seq = oldest_unacked(c);
+    bool is_late = seq != 0 && has_failed_attempts(c, seq);
+    about.stamp = (uint64_t)c->last_ack;
+    if (order_is_full(c) &&
+        (is_late || state_of(c)->held > 0 || longest_ack_wait(c) <= PROBLEM_STALL_SECONDS * SEC))
+        problem_report(sink, PROBLEM_LOOK_AHEAD_FULL, about, "%llu messages wait for their keys",
+                       (unsigned long long)state_of(c)->waiting);
+    if (is_late && is_at_ack_limit(c) && num_pending(c) > 0)
+        problem_report(sink, PROBLEM_CONSUMER_STALLED, about, "message %llu is not acknowledged",
+                       (unsigned long long)seq);
+    about.stamp = seq;
+    if (seq != 0 && redeliveries_of(c, seq) > 0)
+        problem_report(sink, PROBLEM_MESSAGE_STUCK, about, "message %llu was delivered %llu times",
+                       (unsigned long long)seq, (unsigned long long)redeliveries_of(c, seq) + 1);
+}
+
+void consumer_find_problems(const struct consumer *c, int64_t now, struct finding about,
+                            const struct finding_sink *sink)
+{
+    const char *error = dead_letters_error(c);
+    if (error != NULL)
+        problem_report(sink, PROBLEM_DEAD_LETTERS_FAILING, about, "%s", error);
+    if (state_of(c)->held > 0 && is_ordered(c))
+        problem_report(sink, PROBLEM_KEY_STOPPED, about, "dead letters that hold a key: %llu",
+                       (unsigned long long)state_of(c)->held);
+    if (is_unread(c, now))
+        problem_report(sink, PROBLEM_CONSUMER_UNREAD, about, "messages that wait: %llu",
+                       (unsigned long long)num_pending(c) + seq_queue_count(&c->again));
+    else if (!consumer_paused(c, now))
+        find_late_acks(c, about, sink);
+}

@@ -1,0 +1,16 @@
+/* problems.h: finds the problems of a consumer that this server leads (base/problem.h).
+ *
+ * Owner thread: the stream's. */
+#ifndef JETSTREAM_CONSUMER_PROBLEMS_H
+#define JETSTREAM_CONSUMER_PROBLEMS_H
+
+#include "base/problem.h"
+
+struct consumer;
+
+/* Reports its findings under the names in `about`. It changes nothing, and its cost does not depend on the
+ * number of messages. */
+void consumer_find_problems(const struct consumer *, int64_t now, struct finding about,
+                            const struct finding_sink *);
+
+#endif

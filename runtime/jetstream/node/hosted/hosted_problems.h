@@ -1,0 +1,17 @@
+/* hosted_problems.h: finds the problems of the parts that an open stream may have (base/problem.h).
+ *
+ * Owner thread: the stream's loop. */
+#ifndef JETSTREAM_NODE_HOSTED_PROBLEMS_H
+#define JETSTREAM_NODE_HOSTED_PROBLEMS_H
+
+#include "base/problem.h"
+
+struct hosted_stream;
+
+/* Reports on the mirror and the sources, if they run here, under the names in `about`. */
+void hosted_source_find_problems(const struct hosted_stream *, struct finding about,
+                                 const struct finding_sink *);
+/* Reports on the queues of MQTT sessions, if the stream has them. */
+void hosted_queues_find_problems(const struct hosted_stream *, const struct finding_sink *);
+
+#endif

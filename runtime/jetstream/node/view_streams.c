@@ -1,0 +1,165 @@
+/* Finds the problems of a shard's streams and consumers (view_problems.h). */
+#include "jetstream/node/view_problems.h"
+
+#include "jetstream/consumer/problems.h"
+#include "jetstream/node/consumers/consumer_replica.h"
+#include "jetstream/node/hosted/hosted.h"
+#include "jetstream/node/hosted/hosted_problems.h"
+#include "jetstream/stream/loss.h"
+#include "jetstream/stream/policy.h"
+#include "jetstream/stream/service.h"
+#include "jetstream/stream/tiering.h"
+
+#define ITEMS_PER_STEP 256 /* streams and consumers; a stream's consumers are not divided */
+
+/* Returns the reason why the stream is not whole, or cannot write, release messages or fire a schedule, or
+ * NULL. */
+static const char *stream_trouble(const struct hosted_stream *h, char text[JS_HEALTH_TEXT])
+{
+    char command[STREAM_LOSS_COMMAND_MAX];
+    struct store_status st;
+    store_status(stream_store(h->engine), &st);
+    slice schedule = stream_unreadable_schedule(h->engine);
+    if (st.failure != STORE_OK)
+        snprintf(text, 128, "write error: %s", store_rc_text(st.failure));
+    else if (stream_awaited_consumer(h->engine) != NULL)
+        snprintf(text, 128, "has a consumer that cannot be read: %s", stream_awaited_consumer(h->engine));
+    else if (schedule.len > 0)
+        snprintf(text, 128, "has a schedule that cannot be read: %.*s", LOG_SLICE(schedule));
+    else if (store_loss_of(stream_store(h->engine)).of_files)
+        snprintf(text, JS_HEALTH_TEXT,
+                 "is damaged: a block file is missing or truncated; to give its messages up, run: %s",
+                 stream_loss_command(h->engine, command));
+    else
+        return NULL;
+    return text;
+}
+
+/* Returns true if it has reported something that fails the probe. */
+static bool check_replica(const struct hosted_stream *h, struct finding about,
+                          const struct finding_sink *sink)
+{
+    char text[JS_HEALTH_TEXT];
+    const char *why = replica_health_error(h->replica, text);
+    const struct replica_damage damage = replica_damage_of(h->replica);
+    bool has_leader = hosted_stream_leads(h) || atomic_load(&h->role.leader) != 0;
+    if (why != NULL)
+        problem_report(sink,
+                       damage.is_broken    ? PROBLEM_STREAM_FAILED
+                       : damage.is_damaged ? PROBLEM_STREAM_DAMAGED
+                       : has_leader        ? PROBLEM_STREAM_DEGRADED
+                                           : PROBLEM_STREAM_NO_LEADER,
+                       about, "%s", why);
+    about.passes_probe = true;
+    if (why == NULL && !has_leader)
+        problem_report(sink, PROBLEM_STREAM_NO_LEADER, about, "no replica serves it");
+    about.stamp = damage.lost;
+    if (damage.lost > 0)
+        problem_report(sink, PROBLEM_MESSAGES_LOST, about, "up to %llu messages",
+                       (unsigned long long)damage.lost);
+    return why != NULL;
+}
+
+/* Returns true if it has reported something that fails the probe. A single server accepts clients while it
+ * opens its streams, and the API loop reports those of its start. */
+static bool check_service(const struct hosted_stream *h, struct finding about,
+                          const struct finding_sink *sink)
+{
+    char text[JS_HEALTH_TEXT];
+    if (!hosted_stream_is_ready(h)) {
+        about.passes_probe = h->shard->node->clustered == NULL;
+        problem_report(sink, PROBLEM_STREAM_NOT_READY, about, "%s",
+                       about.passes_probe ? "is being opened" : "stream not found");
+        if (!about.passes_probe)
+            return true;
+        about.passes_probe = false;
+    } else if (h->replica != NULL && check_replica(h, about, sink)) {
+        return true;
+    }
+    const char *why = hosted_stream_is_open(h) ? stream_trouble(h, text) : NULL;
+    if (why != NULL)
+        problem_report(sink, PROBLEM_STREAM_FAILED, about, "%s", why);
+    return why != NULL;
+}
+
+/* Other streams make room themselves, and a sealed one takes no messages anyway. */
+static void check_publishes(const struct hosted_stream *h, struct finding about,
+                            const struct finding_sink *sink)
+{
+    const struct stream_config *c = stream_config(h->engine);
+    const struct stream_service service = stream_service(h->engine);
+    if (c->discard == STORE_DISCARD_NEW && !c->sealed && hosted_stream_leads(h)) {
+        const struct store_state st = hosted_store_state(h);
+        if (problem_is_near_limit((double)st.msgs, (double)c->max_msgs))
+            problem_report(sink, PROBLEM_STREAM_FULL, about, "it has %llu of %lld messages",
+                           (unsigned long long)st.msgs, (long long)c->max_msgs);
+        else if (problem_is_near_limit((double)st.bytes, (double)c->max_bytes))
+            problem_report(sink, PROBLEM_STREAM_FULL, about, "it has %llu of %lld bytes",
+                           (unsigned long long)st.bytes, (long long)c->max_bytes);
+    }
+    about.stamp = service.progress;
+    if (service.has_unconfirmed && hosted_stream_leads(h))
+        problem_report(sink, PROBLEM_STREAM_STUCK, about, "it waits for %s",
+                       h->replica != NULL ? "a quorum of its replicas" : "its disk");
+    about.stamp = service.mqtt_refusals;
+    if (service.mqtt_refusals > 0)
+        problem_report(sink, PROBLEM_MQTT_REFUSED, about, "messages refused: %llu",
+                       (unsigned long long)service.mqtt_refusals);
+}
+
+/* The health check names only a stream that fails it, and not its consumers too. Returns their number. */
+static size_t check_consumers(const struct hosted_stream *h, struct finding about, bool stream_fails,
+                              const struct finding_sink *sink)
+{
+    char text[JS_HEALTH_TEXT];
+    size_t count = h->consumers.hosted.count;
+    int64_t now = js_shard_now(h->shard);
+    for (size_t i = 0; i < h->consumers.hosted.count; i++) {
+        const struct hosted_consumer *c = h->consumers.hosted.items[i].value;
+        about.consumer = h->consumers.hosted.items[i].name;
+        consumer_find_problems(c->engine, now, about, sink);
+    }
+    for (const struct consumer_replica *r = h->consumers.replicas; r != NULL; r = r->next, count++) {
+        if (r->state != CONSUMER_REPLICA_JOINED)
+            continue;
+        const char *why = consumer_replica_health_error(r, text);
+        bool has_leader = !consumer_replica_is_follower(r) || js_group_is_led_elsewhere(r->member.group);
+        /* A replica whose log has failed does not see the others, and the stream reports that disk. */
+        has_leader = has_leader || (stream_fails && js_group_state(r->member.group).role == RAFT_CLOSED);
+        about.consumer = slice_str(r->name);
+        about.passes_probe = stream_fails || why == NULL;
+        if (why != NULL || !has_leader)
+            problem_report(sink, has_leader ? PROBLEM_CONSUMER_DEGRADED : PROBLEM_CONSUMER_NO_LEADER, about,
+                           "%s", why != NULL ? why : "no replica serves it");
+    }
+    return count;
+}
+
+/* Returns the number of items that it has looked at. */
+static size_t check_stream(const struct hosted_stream *h, const struct finding_sink *sink)
+{
+    struct finding about = {.account = h->account->name, .stream = slice_str(h->name)};
+    if (h->engine == NULL) /* The API loop reports it, unless it ends. */
+        return 1;
+    bool fails = check_service(h, about, sink);
+    if (!hosted_stream_is_open(h))
+        return 1;
+    check_publishes(h, about, sink);
+    hosted_source_find_problems(h, about, sink);
+    hosted_queues_find_problems(h, sink);
+    size_t consumers = check_consumers(h, about, fails, sink);
+    const char *why = stream_tier_trouble(h->engine);
+    about.is_predicate = true;
+    if (why != NULL)
+        problem_report(sink, PROBLEM_TIER_FAILING, about, "%s", why);
+    return 1 + consumers;
+}
+
+bool js_find_stream_problems(struct js_view_walk *w, const struct finding_sink *sink)
+{
+    for (size_t items = 0; w->at != NULL && items < ITEMS_PER_STEP; w->at = w->at->next) {
+        JS_ASSERT_OWNER(w->at->shard);
+        items += check_stream(w->at, sink);
+    }
+    return w->at != NULL;
+}

@@ -1,0 +1,82 @@
+/* Finds the problems of the server itself and of its links (problem_scan.h). */
+#include "fabric/gateway/gateway_view.h"
+#include "fabric/gateway/gateways.h"
+#include "fabric/leaf/leaf_problems.h"
+#include "server/monitor/view_request.h"
+#include "server/oidc/key_service.h"
+
+#define DAY 86400 /* seconds */
+
+static void check_clients(const struct client_host *h, const struct options *o,
+                          const struct finding_sink *sink)
+{
+    int64_t connections = ledger_used(&h->connections);
+    uint64_t slow = 0;
+    if (problem_is_near_limit((double)connections, (double)o->max_connections))
+        problem_report(sink, PROBLEM_CONNECTIONS_NEAR_LIMIT, (struct finding){0}, "it has %lld of %lld",
+                       (long long)connections, (long long)o->max_connections);
+    for (unsigned i = 0; i < h->delivery->count; i++)
+        slow += atomic_load_explicit(&h->per_loop[i].counters.slow_consumers, memory_order_relaxed);
+    if (slow > 0)
+        problem_report(sink, PROBLEM_SLOW_CONSUMERS, (struct finding){.stamp = slow}, "%llu since the start",
+                       (unsigned long long)slow);
+}
+
+static void check_certificates(struct env *env, const struct options *o, const struct finding_sink *sink)
+{
+    int64_t left = o->tls_not_after - env_wall_ns(env) / INT64_C(1000000000);
+    if (o->tls_not_after <= 0 || left >= (int64_t)PROBLEM_CERTIFICATE_DAYS * DAY)
+        return;
+    if (left <= 0)
+        sink->take(sink->ctx, &(struct finding){.problem = PROBLEM_CERTIFICATE_EXPIRED});
+    else
+        problem_report(sink, PROBLEM_CERTIFICATE_EXPIRING, (struct finding){0}, "%.1f days are left",
+                       (double)left / DAY);
+}
+
+/* The cause stays in the log, because it may quote the issuer's reply. */
+static void check_issuer(void *ctx, const struct oidc_issuer_status *status)
+{
+    const struct finding_sink *sink = ctx;
+    if (status->problem != NULL)
+        sink->take(sink->ctx,
+                   &(struct finding){.problem = PROBLEM_OIDC_ISSUER_FAILING, .subject = status->issuer});
+}
+
+struct gateway_search {
+    slice cluster;
+    bool is_connected;
+};
+
+static void match_gateway(void *ctx, const struct gateway_view *v)
+{
+    struct gateway_search *s = ctx;
+    s->is_connected = s->is_connected || (v->outbound && slice_eq(v->cluster, s->cluster));
+}
+
+/* A cluster that is known only from gossip may have been shut down for good. */
+static void check_gateways(const struct fabric *f, const struct opt_gateway *g,
+                           const struct finding_sink *sink)
+{
+    for (size_t i = 0; i < g->remote_count; i++) {
+        struct gateway_search s = {g->remotes[i].name, slice_eq(g->remotes[i].name, g->name)};
+        fabric_each_gateway(f, match_gateway, &s);
+        if (!s.is_connected)
+            sink->take(sink->ctx,
+                       &(struct finding){.problem = PROBLEM_GATEWAY_UNREACHABLE, .subject = s.cluster});
+    }
+}
+
+void problem_check_server(struct monitor *m, const struct finding_sink *sink)
+{
+    struct client_host *h = m->config.host;
+    const struct options *o = client_settings(h)->owner;
+    struct finding_sink issuers = *sink;
+    check_clients(h, o, sink);
+    if (atomic_load(&m->reload_failed))
+        sink->take(sink->ctx, &(struct finding){.problem = PROBLEM_RELOAD_FAILED});
+    check_certificates(h->env, o, sink);
+    oidc_service_each(h->oidc_keys, check_issuer, &issuers);
+    leaf_find_problems(m->fabric, sink);
+    check_gateways(m->fabric, &o->gateway, sink);
+}

@@ -1,0 +1,30 @@
+/* problem_rows.h: the problems in a reply of /healthz, read into rows for /metrics and /clusterz.
+ *
+ * [job] A row points into its document and into the arena, as those of jsz_rows.h do. */
+#ifndef SERVER_MONITOR_PROBLEM_ROWS_H
+#define SERVER_MONITOR_PROBLEM_ROWS_H
+
+#include <midge/json.h>
+
+struct arena;
+
+struct problem_item_row {
+    slice account, account_name, stream, consumer, subject, detail;
+};
+
+struct reported_row {
+    slice name, severity, text, advice; /* A later version may have names that this one does not know. */
+    double count;
+    struct codec_json_array items; /* of struct problem_item_row; there may be fewer than `count` */
+};
+
+struct health_row {
+    slice status, error;
+    slice listed;                     /* empty if the server does not name its problems */
+    struct codec_json_array problems; /* of struct reported_row */
+};
+
+/* Returns false if memory ran out or the JSON does not fit. */
+bool problem_rows_read(struct arena *, slice healthz, struct health_row *);
+
+#endif

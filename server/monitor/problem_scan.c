@@ -1,0 +1,235 @@
+#include "server/monitor/problem_scan.h"
+
+#include "base/container_of.h"
+#include "jetstream/node/view_problems.h"
+#include "net/await.h"
+#include "server/monitor/stall.h"
+
+#include <stdlib.h>
+
+#define SOONEST_NS INT64_C(1000000000) /* between two scans of the timer */
+
+struct scan {
+    struct net_task task;
+    struct work work;
+    struct monitor *monitor;
+    struct js_node *node;             /* NULL: no JetStream */
+    struct problem_observer observer; /* The timer's has only a depth. */
+    struct finding_sink sink;
+    struct problem_list list;
+    uint64_t number;
+    bool in_jetstream;  /* The findings come from there now. */
+    bool has_jetstream; /* The list has all of JetStream's findings. */
+    bool is_complete;
+    struct js_assignment_cursor cursor;
+    struct js_view_walk walk;
+};
+
+static struct net_loop *first_loop(const struct monitor *m)
+{
+    return &m->config.host->loops->loops[0];
+}
+
+static void take(void *ctx, const struct finding *f)
+{
+    struct scan *s = ctx;
+    if (s->observer.sink.take != NULL)
+        s->observer.sink.take(s->observer.sink.ctx, f);
+    if (!s->in_jetstream || s->observer.depth == SCAN_ALL)
+        problem_list_add(&s->list, f, s->in_jetstream);
+}
+
+static void move(struct scan *s, struct net_loop *to, void (*fn)(struct net_task *, struct net_loop *))
+{
+    s->task.fn = fn;
+    net_post(to, &s->task);
+}
+
+/* ---- the end ---- */
+
+static void at_home(struct net_task *task, struct net_loop *l)
+{
+    struct scan *s = CONTAINER_OF(task, struct scan, task);
+    (void)l;
+    if (s->observer.done != NULL)
+        s->observer.done(s->observer.sink.ctx, s->is_complete);
+    problem_list_free(&s->list);
+    free(s);
+}
+
+static void go_home(struct scan *s, struct net_loop *here)
+{
+    if (s->observer.done == NULL || s->observer.home == here)
+        at_home(&s->task, here);
+    else
+        move(s, s->observer.home, at_home);
+}
+
+/* Ends the scan if the loop has begun to stop, and returns true then. */
+static bool gives_up(struct scan *s, struct net_loop *l)
+{
+    bool is_stopping = l->stopping;
+    if (is_stopping)
+        go_home(s, l);
+    return is_stopping;
+}
+
+static void on_timer(void *ctx);
+
+static void arm(struct monitor *m, int64_t due)
+{
+    struct net_loop *l = first_loop(m);
+    int64_t soonest = l->now + SOONEST_NS, latest = l->now + PROBLEM_SCAN_EVERY_NS;
+    if (m->problems.is_stopped)
+        return;
+    if (!net_arm(l, &m->problems.timer, due < soonest ? soonest : due > latest ? latest : due, on_timer, m))
+        log_err(m->config.host->log, "out of memory: problems are found only by health checks now");
+}
+
+static void enter(struct net_task *task, struct net_loop *l)
+{
+    struct scan *s = CONTAINER_OF(task, struct scan, task);
+    struct monitor *m = s->monitor;
+    struct problem_watch *w = &m->problems;
+    if (gives_up(s, l))
+        return;
+    s->is_complete = true;
+    /* A shallow scan overtakes no other, or frequent probes could keep a long one from ever being entered. */
+    if (s->number > w->entered && healthz_ok(m)) {
+        int64_t due = problem_book_update(&w->book, &s->list, s->has_jetstream, l->now, m->config.host->log);
+        if (s->observer.depth == SCAN_ALL) {
+            w->entered = s->number;
+            arm(m, due);
+        }
+    }
+    go_home(s, l);
+}
+
+/* ---- JetStream ---- */
+
+static void on_shard(struct net_task *task, struct net_loop *l);
+
+static bool step_streams(struct work *w, struct net_loop *l)
+{
+    struct scan *s = CONTAINER_OF(w, struct scan, work);
+    if (!l->stopping && js_find_stream_problems(&s->walk, &s->sink))
+        return true;
+    js_view_end(s->node, l, &s->walk);
+    if (gives_up(s, l))
+        return false;
+    s->has_jetstream = l->index + 1 == l->group->count;
+    if (s->has_jetstream)
+        move(s, first_loop(s->monitor), enter);
+    else
+        move(s, &l->group->loops[l->index + 1], on_shard);
+    return false;
+}
+
+/* Takes the first step at once, which is the only one on most servers. */
+static void run_steps(struct scan *s, struct net_loop *l, bool (*step)(struct work *, struct net_loop *))
+{
+    s->work.step = step;
+    if (step(&s->work, l))
+        stepper_add(&s->monitor->stepper[l->slot], &s->work);
+}
+
+static void on_shard(struct net_task *task, struct net_loop *l)
+{
+    struct scan *s = CONTAINER_OF(task, struct scan, task);
+    if (gives_up(s, l))
+        return;
+    js_view_begin(s->node, l, &s->walk);
+    run_steps(s, l, step_streams);
+}
+
+static bool step_assignments(struct work *w, struct net_loop *l)
+{
+    struct scan *s = CONTAINER_OF(w, struct scan, work);
+    if (gives_up(s, l))
+        return false;
+    if (js_find_offline_assets(s->node, &s->cursor, &s->sink))
+        return true;
+    move(s, &l->group->loops[0], on_shard);
+    return false;
+}
+
+static void on_api_loop(struct net_task *task, struct net_loop *l)
+{
+    struct scan *s = CONTAINER_OF(task, struct scan, task);
+    if (gives_up(s, l))
+        return;
+    js_find_member_problems(s->node, &s->sink);
+    if (s->observer.depth == SCAN_MEMBER) {
+        move(s, first_loop(s->monitor), enter);
+        return;
+    }
+    js_find_node_problems(s->node, &s->sink);
+    if (s->observer.on_api_loop != NULL)
+        s->observer.on_api_loop(s->observer.sink.ctx, s->node);
+    run_steps(s, l, step_assignments);
+}
+
+static void on_awaited(void *ctx, bool is_stalled)
+{
+    struct scan *s = ctx;
+    if (!is_stalled) {
+        move(s, js_view_api_loop(s->node), on_api_loop);
+        return;
+    }
+    problem_report(&s->sink, PROBLEM_JETSTREAM_STALLED, (struct finding){0}, STALL_TEXT);
+    enter(&s->task, first_loop(s->monitor));
+}
+
+/* ---- the start ---- */
+
+static void on_first_loop(struct net_task *task, struct net_loop *l)
+{
+    struct scan *s = CONTAINER_OF(task, struct scan, task);
+    if (gives_up(s, l))
+        return;
+    s->number = ++s->monitor->problems.started;
+    s->node = s->monitor->jetstream;
+    problem_check_server(s->monitor, &s->sink);
+    if (s->node == NULL || s->observer.depth == SCAN_SERVER) {
+        s->has_jetstream = s->node == NULL;
+        enter(task, l);
+        return;
+    }
+    struct net_loop *api = js_view_api_loop(s->node);
+    s->in_jetstream = true;
+    if (s->observer.depth == SCAN_MEMBER)
+        net_await(l, api, 1, on_awaited, s);
+    else
+        net_await(l, api->group->loops, api->group->count, on_awaited, s);
+}
+
+bool problem_scan(struct monitor *m, const struct problem_observer *observer)
+{
+    struct scan *s = malloc(sizeof *s);
+    if (s == NULL)
+        return false;
+    *s = (struct scan){.monitor = m, .observer = *observer, .sink = {take, s}};
+    move(s, first_loop(m), on_first_loop);
+    return true;
+}
+
+/* The timer is armed before the scan too, because a scan can hang on a loop that stalls after the check. */
+static void on_timer(void *ctx)
+{
+    struct monitor *m = ctx;
+    bool serves = healthz_ok(m);
+    arm(m, serves ? INT64_MAX : 0);
+    if (serves)
+        (void)problem_scan(m, &(struct problem_observer){.depth = SCAN_ALL}); /* or else the next time */
+}
+
+void problem_watch_start(struct monitor *m)
+{
+    arm(m, 0);
+}
+
+void problem_watch_stop(struct monitor *m)
+{
+    m->problems.is_stopped = true;
+    net_disarm(first_loop(m), &m->problems.timer);
+}

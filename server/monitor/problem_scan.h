@@ -1,0 +1,55 @@
+/* problem_scan.h: looks for this server's problems, and enters them in its book (problem_book.h).
+ *
+ * A scan checks the server on the first loop. It then visits JetStream's API loop and each shard in short
+ * steps, and returns to the first loop. It does not visit a loop that waits for its disk, and reports that
+ * instead.
+ *
+ * Every health check is a scan, so /healthz, /metrics and /clusterz show the present. When nobody asks, a
+ * timer starts one every PROBLEM_SCAN_EVERY_NS, or earlier if a delay ends. That needs no monitoring port. */
+#ifndef SERVER_MONITOR_PROBLEM_SCAN_H
+#define SERVER_MONITOR_PROBLEM_SCAN_H
+
+#include "net/loop.h"
+#include "server/monitor/problem_book.h"
+
+#define PROBLEM_SCAN_EVERY_NS INT64_C(10000000000)
+
+struct js_node;
+struct monitor;
+
+/* The part of the monitor that scans share. The first loop owns all but the book. */
+struct problem_watch {
+    struct problem_book book;
+    struct net_timer timer;
+    uint64_t started, entered; /* numbers of scans; a scan that a later one has overtaken is not entered */
+    bool is_stopped;
+};
+
+enum problem_depth {
+    SCAN_SERVER, /* without JetStream */
+    SCAN_MEMBER, /* also its membership of the meta group */
+    SCAN_ALL,
+};
+
+/* Somebody who wants a scan, and sees its findings as they come. The callbacks get `sink.ctx`. */
+struct problem_observer {
+    enum problem_depth depth;
+    struct finding_sink sink; /* is called on one loop after another */
+    /* [API loop] Is called in a scan of all, after that loop's findings about this server. */
+    void (*on_api_loop)(void *ctx, const struct js_node *);
+    /* [`home`] Is called once, when the book has the result. The scan is incomplete if the server stops. */
+    void (*done)(void *ctx, bool is_complete);
+    struct net_loop *home;
+};
+
+/* [any loop] Starts a scan, and copies the observer. Returns false on allocation failure. */
+bool problem_scan(struct monitor *, const struct problem_observer *);
+
+/* [first loop] These start and stop the timer. */
+void problem_watch_start(struct monitor *);
+void problem_watch_stop(struct monitor *);
+
+/* problem_checks.c: [first loop] reports what is wrong with the server apart from JetStream. */
+void problem_check_server(struct monitor *, const struct finding_sink *);
+
+#endif
