@@ -190,6 +190,21 @@ static void find_waiting(struct tier *t)
     l->waiting_since = t->view.now - age_of(t, m.ts);
 }
 
+bool tier_has_unnoted_last(const struct tier *t)
+{
+    return t->settings.on && t->view.visible > max_u64(t->manifest.uploaded, t->leading.noted_last) &&
+           tier_pending_bytes(t) == 0;
+}
+
+/* The newest messages may be removed before their upload. A checkpoint then has to record their sequences. */
+static void note_last(struct tier *t)
+{
+    if (!tier_has_unnoted_last(t))
+        return;
+    t->leading.noted_last = t->view.visible;
+    t->changes++;
+}
+
 static bool has_to_flush(const struct tier *t)
 {
     return t->flushes && t->leading.waiting_seq != 0 && t->leading.waiting_seq <= t->flush_through;
@@ -455,6 +470,7 @@ void tier_lead(struct tier *t)
         return;
     if (t->settings.on)
         find_waiting(t);
+    note_last(t);
     if (!writes)
         return;
     tier_collect_garbage(t);

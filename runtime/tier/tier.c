@@ -520,7 +520,8 @@ static bool is_checkpointed(const struct tier *t)
 {
     const struct manifest *m = &t->manifest;
     return m->checkpoint.version != 0 && m->checkpoint_of >= m->reshaped &&
-           (!t->view.leads || (t->leading.checkpointed == t->changes && t->leading.upload == NULL));
+           (!t->view.leads || (t->leading.checkpointed == t->changes && t->leading.upload == NULL &&
+                               !tier_has_unnoted_last(t)));
 }
 
 void tier_status(struct tier *t, struct tier_status *out)

@@ -93,8 +93,10 @@ struct tier_leading {
     struct upload *upload; /* the oldest of its run */
     int64_t small_upload_at, checkpoint_at, rewrite_at, reviewed_at;
     uint64_t reviewed, checkpointed; /* tier.changes when the segments were examined, and at the checkpoint */
-    struct frozen *frozen;           /* or NULL */
-    bool knows_purges;               /* tier.purged_after also covers those from before this server started */
+    uint64_t
+        noted_last; /* the last sequence that has counted as a change, although nothing was left to upload */
+    struct frozen *frozen; /* or NULL */
+    bool knows_purges;     /* tier.purged_after also covers those from before this server started */
     uint64_t review_from;  /* the sequence after the last rewrite that could not read its segments */
     bool rewrote;          /* the last segment that was uploaded replaced others */
     bool no_erase;         /* nothing was erased since the last run of uploads began */
@@ -449,6 +451,9 @@ bool tier_may_propose(struct tier *);
 /* Proposes a record, or applies it if there is no log. Frees the buffer. */
 void tier_propose(struct tier *, struct byte_buf *record);
 uint64_t tier_pending_bytes(const struct tier *);
+/* Returns whether the newest messages have gone without an upload, and that has not counted as a change yet.
+ */
+bool tier_has_unnoted_last(const struct tier *);
 /* Freezes the manifest if the purge or rollup that follows could tear it. */
 void tier_before_purge(struct tier *);
 void tier_trim(struct tier *);

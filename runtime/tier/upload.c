@@ -247,6 +247,19 @@ void upload_start_segment(struct tier *t, struct store_range range, uint64_t byt
 }
 
 /* Returns a checksum of what a recovery needs, and of the key that would open it. */
+/* Returns the sequence before the first message that waits for its upload, or else the stream's last one. The
+ * segments have all live messages up to there, so a recovery can continue after it. */
+static uint64_t last_complete(struct tier *t, const struct manifest *m)
+{
+    struct store_msg next;
+    if (m != &t->manifest || !m->modern || !t->settings.on || t->view.visible <= m->uploaded)
+        return m->uploaded;
+    enum store_rc rc = store_next(t->local, STORE_ALL, m->uploaded + 1, &next, NULL);
+    return rc == STORE_EOF  ? t->view.visible
+           : rc == STORE_OK ? min_u64(next.seq - 1, t->view.visible)
+                            : m->uploaded;
+}
+
 static uint32_t digest_of(struct tier *t, struct manifest *m, slice config)
 {
     struct byte_buf all = {0};
@@ -257,6 +270,9 @@ static uint32_t digest_of(struct tier *t, struct manifest *m, slice config)
     buf_counted(&all, t->options.account);
     buf_slice(&all, config);
     manifest_encode_segments(m, &all);
+    uint64_t last = last_complete(t, m);
+    if (last > m->uploaded)
+        buf_uv(&all, last);
     uint32_t digest = crc32c(buf_view(&all)) + fold_digest(m);
     buf_free(&all);
     return digest;
@@ -326,11 +342,34 @@ static bool keeps_previous(struct tier *t, const struct manifest *next)
     return keeps;
 }
 
+/* The checkpoint's copy of the manifest also covers the removed messages after its last segment. Replicas of
+ * earlier releases know no record that could raise `uploaded` in the manifest itself. */
+static void encode_checkpoint(struct tier *t, struct manifest *m, slice config, struct byte_buf *out)
+{
+    const uint64_t uploaded = m->uploaded, open_batch = m->open_batch, last = last_complete(t, m);
+    const int64_t uploaded_ts = m->uploaded_ts;
+    struct byte_buf facts = {0};
+    if (last > uploaded && (open_batch == 0 || last == local_state(t).last)) {
+        m->uploaded = last;
+        m->uploaded_ts = last == local_state(t).last ? local_state(t).last_ts : uploaded_ts;
+        m->open_batch = 0;
+    }
+    t->options.put_facts(t->options.hooks.ctx, m->uploaded - m->open_batch, &facts);
+    const struct checkpoint c = {t->options.account, t->options.stream, config, .time = t->view.wall,
+                                 .facts = buf_view(&facts)};
+    checkpoint_encode(&c, m, out);
+    out->failed |= facts.failed;
+    buf_free(&facts);
+    m->uploaded = uploaded;
+    m->uploaded_ts = uploaded_ts;
+    m->open_batch = open_batch;
+}
+
 void upload_start_checkpoint(struct tier *t, bool always)
 {
     struct frozen *frozen = t->leading.frozen;
     struct manifest *m = frozen != NULL ? &frozen->manifest : &t->manifest;
-    struct byte_buf config = {0}, facts = {0};
+    struct byte_buf config = {0};
     t->options.put_config(t->options.hooks.ctx, &config);
     uint32_t digest = digest_of(t, m, buf_view(&config));
     bool needed = always || digest != t->manifest.checkpoint_digest;
@@ -342,12 +381,9 @@ void upload_start_checkpoint(struct tier *t, bool always)
     if (frozen != NULL)
         frozen->is_news = false;
     if (u != NULL) {
-        t->options.put_facts(t->options.hooks.ctx, m->uploaded - m->open_batch, &facts);
-        const struct checkpoint c = {t->options.account, t->options.stream, buf_view(&config),
-                                     .time = t->view.wall, .facts = buf_view(&facts)};
         u->checkpoint.failed = frozen != NULL && !frozen_take_lineage(frozen, &t->manifest);
-        checkpoint_encode(&c, m, &u->checkpoint);
-        u->checkpoint.failed |= config.failed || facts.failed;
+        encode_checkpoint(t, m, buf_view(&config), &u->checkpoint);
+        u->checkpoint.failed |= config.failed;
         buf_uv(&u->fields, frozen != NULL ? frozen->of : m->version);
         buf_u32(&u->fields, digest);
         buf_sv(&u->fields, t->view.wall | 1);
@@ -355,7 +391,6 @@ void upload_start_checkpoint(struct tier *t, bool always)
         start_job(t, u, ENCODING);
     }
     buf_free(&config);
-    buf_free(&facts);
 }
 
 /* ---- gathering ---- */

@@ -24,6 +24,53 @@ static void a_lost_server_spares_its_successor(void)
     rig_close(r);
 }
 
+#define RARELY "\"metadata\":{\"midge.tier.upload_interval\":\"1h\"}"
+
+static uint64_t last_of_checkpoint(const struct sim_object *o)
+{
+    struct checkpoint c = {0};
+    NEED(checkpoint_decode(&(struct store_keys){0}, buf_view(&o->bytes), &c) == STORE_OK);
+    uint64_t last = c.manifest.uploaded;
+    checkpoint_free(&c);
+    return last;
+}
+
+static void a_recovery_continues_after_messages_that_were_never_uploaded(void)
+{
+    char config[512];
+    for (unsigned n = 0; n < 4; n++) {
+        unsigned servers = 1 + n % 2 * 2, uploaded = n / 2 * 5;
+        const char *head = servers == 1 ? STREAM : STREAM "\"num_replicas\":3,";
+        open_with(servers, TIER, servers == 1 ? TIERED : "\"num_replicas\":3," TIERED);
+        if (uploaded > 0)
+            evict(1, uploaded, 1);
+        snprintf(config, sizeof config, "%s" RARELY "}", head);
+        NEED(rig_await(r, 0, UPDATE, config, "\"config\"") &&
+             rig_await(r, 0, INFO, "", "\"checkpointed\":true"));
+        NEED(rig_publish(r, 0, uploaded + 1, 8, 1, 20));
+        for (unsigned seq = uploaded + 1; seq <= 8; seq++) {
+            snprintf(config, sizeof config, "{\"seq\":%u,\"no_erase\":true}", seq);
+            NEED(rig_expect(r, 0, "$JS.API.STREAM.MSG.DELETE.S", config, SUCCESS));
+        }
+        NEED(rig_await(r, 0, INFO, "", "\"pending_bytes\":0,\"checkpointed\":true"));
+        CU_ASSERT_EQUAL(last_of_checkpoint(sim_bucket_newest_checkpoint(bucket)), 8);
+        restart(0, SIM_END_KILL);
+        rig_run(r, 30 * RIG_SECOND);
+        const struct sim_object *newest = sim_bucket_newest_checkpoint(bucket);
+        snprintf(config, sizeof config, "%s\"metadata\":{" KEYS ",\"midge.tier.recover\":\"%s/%016x\"}}",
+                 head, newest->key + strlen("A/S/"), (unsigned)last_of_checkpoint(newest));
+        for (unsigned i = 0; i < servers; i++)
+            rig_kill(r, i);
+        for (unsigned i = 0; i < servers; i++)
+            sim_server_wipe(r->servers[i]);
+        for (unsigned i = 0; i < servers; i++)
+            rig_start(r, i);
+        NEED(rig_await(r, 0, CREATE, config, "\"config\"") && rig_await(r, 0, INFO, "", "\"state\":\"on\""));
+        CU_ASSERT_TRUE(rig_expect(r, 0, "s.0", "", "\"seq\":9}") && (uploaded == 0 || has_first(0)));
+        rig_close(r);
+    }
+}
+
 static void copies_read_the_tier_and_continue_after_a_recovery(void)
 {
     static const char *const heads[] = {"{\"name\":\"M\",\"mirror\":{\"name\":\"S\"},",
@@ -347,6 +394,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_series_of_small_purges_keeps_few_large_checkpoints),
     UNIT_TEST(every_checkpoint_has_an_object_that_is_replaced_without_a_pause),
     UNIT_TEST(a_lost_server_spares_its_successor),
+    UNIT_TEST(a_recovery_continues_after_messages_that_were_never_uploaded),
     UNIT_TEST(copies_read_the_tier_and_continue_after_a_recovery),
     UNIT_TEST(consumers_from_during_a_recovery_skip_nothing),
     UNIT_TEST(checkpointed_covers_the_configuration),
