@@ -4,13 +4,19 @@
  * its backlog only while the predecessor's consumer exists, so that consumer is deleted after all successors
  * have theirs, and never if one of them uses its name. The predecessor's position shows which unacknowledged
  * messages were copied already. The stream's history keeps a predecessor's facts until the successors have
- * caught up, so that another leader or process can finish the handover. */
+ * caught up, so that another leader or process can finish the handover.
+ *
+ * A work queue keeps the copied jobs whose acks the update has overtaken, if no successor matches them. A
+ * later filter may. So a FACT_FORMER with the origin's name lists what the last finished predecessors have
+ * copied. */
 #include "jetstream/source/source_private.h"
 
 #include <midge/subject.h>
 #include <stdlib.h>
 
 #define PREDECESSORS_MAX 1024               /* of one origin */
+#define FINISHED_MAX     16                 /* of one origin */
+#define FINISHED_BYTES   16384              /* of their list; a missing entry repeats copies and loses none */
 #define DELETE_RETRY     INT64_C(500000000) /* ns; it doubles with every fifth attempt, up to two minutes */
 
 struct predecessor {
@@ -223,9 +229,83 @@ bool source_erase_facts(const struct sourcing *s, slice name)
            stream_record(s->options.stream, FACT_ATTACHMENT, name, SLICE_EMPTY);
 }
 
+/* What a predecessor has copied. */
+struct finished {
+    slice name, identity;
+    struct copied_range copied;
+};
+
+static struct finished finished_of(const struct predecessor *p)
+{
+    return (struct finished){
+        codec_out_slice(&p->name), codec_out_slice(&p->identity), {p->start, p->seq, p->latest}};
+}
+
+static struct byte_reader finished_list(const struct sourcing *s, slice origin)
+{
+    const struct fact *f = facts_get(stream_facts(s->options.stream), FACT_FORMER, origin);
+    return byte_reader_of(f != NULL ? f->value : SLICE_EMPTY);
+}
+
+static bool take_finished(struct byte_reader *r, struct finished *f)
+{
+    f->name = take_bytes(r, take_uv(r));
+    f->identity = take_bytes(r, take_uv(r));
+    f->copied.start = take_uv(r);
+    f->copied.seq = take_uv(r);
+    f->copied.latest = take_sv(r);
+    return !r->bad;
+}
+
+static void put_finished(struct byte_buf *out, const struct finished *f)
+{
+    buf_uv(out, f->name.len);
+    buf_slice(out, f->name);
+    buf_uv(out, f->identity.len);
+    buf_slice(out, f->identity);
+    buf_uv(out, f->copied.start);
+    buf_uv(out, f->copied.seq);
+    buf_sv(out, f->copied.latest);
+}
+
+static bool is_to_list(const struct sourcing *s, const struct predecessor *p)
+{
+    return p->durable && p->has_position && p->seq > p->start &&
+           names_get(&s->by_name, codec_out_slice(&p->name)) == NULL;
+}
+
+/* Puts the predecessors at the head of their origin's list, which only a successor needs. The result is that
+ * of stream_record. */
+static bool record_finished(const struct sourcing *s, const struct handover *h)
+{
+    slice origin = codec_out_slice(&h->origin);
+    struct finished f;
+    struct byte_buf value = {0};
+    unsigned count = 0;
+    if (!h->has_successor)
+        return former_erase(s, origin);
+    for (const struct predecessor *p = h->first; p != NULL && count < FINISHED_MAX; p = p->next) {
+        f = finished_of(p);
+        if (is_to_list(s, p) && value.len + f.name.len <= FINISHED_BYTES) {
+            put_finished(&value, &f);
+            count++;
+        }
+    }
+    if (count == 0)
+        return true;
+    struct byte_reader r = finished_list(s, origin);
+    for (; count < FINISHED_MAX && take_finished(&r, &f) && value.len + f.name.len <= FINISHED_BYTES; count++)
+        put_finished(&value, &f);
+    bool ok = !value.failed && stream_record(s->options.stream, FACT_FORMER, origin, buf_view(&value));
+    buf_free(&value);
+    return ok;
+}
+
 /* Returns false if a later turn has to go on. An update may have brought a predecessor back. */
 static bool erase_facts(const struct sourcing *s, struct handover *h)
 {
+    if (h->first != NULL && !h->first->erased && !record_finished(s, h))
+        return false;
     for (struct predecessor *p = h->first; p != NULL; p = p->next) {
         slice name = codec_out_slice(&p->name);
         p->erased = p->erased || names_get(&s->by_name, name) != NULL || source_erase_facts(s, name);
@@ -363,24 +443,37 @@ uint64_t handover_start(const struct upstream *in, slice *identity)
     return start;
 }
 
-static bool had_subject(const struct predecessor *p, slice subject)
+static bool had_subject(slice name, slice subject)
 {
-    slice rest = slice_from(codec_out_slice(&p->name), origin_of(&p->name).len + 1);
-    for (slice filters = take_until(&rest, ' '); filters.len > 0;) {
+    (void)take_until(&name, ' ');
+    for (slice filters = take_until(&name, ' '); filters.len > 0;) {
         if (codec_subject_matches(take_until(&filters, '\f'), subject))
             return true;
     }
     return false;
 }
 
+static bool has_copied(const struct finished *f, const struct upstream *in, const struct codec_ack_reply *r,
+                       slice subject)
+{
+    return r->stream_seq > f->copied.start && r->stream_seq <= f->copied.seq &&
+           r->timestamp <= f->copied.latest && slice_eq(f->identity, codec_out_slice(&in->identity)) &&
+           had_subject(f->name, subject);
+}
+
 bool handover_has_copied(const struct upstream *in, const struct codec_ack_reply *r, slice subject)
 {
     const struct handover *h = in->continues || in->acknowledges ? handover_of(in) : NULL;
+    struct finished f;
     for (const struct predecessor *p = h != NULL ? h->first : NULL; p != NULL; p = p->next) {
-        if (p->has_position && r->stream_seq > p->start && r->stream_seq <= p->seq &&
-            r->timestamp <= p->latest &&
-            slice_eq(codec_out_slice(&p->identity), codec_out_slice(&in->identity)) &&
-            had_subject(p, subject))
+        f = finished_of(p);
+        if (p->has_position && has_copied(&f, in, r, subject))
+            return true;
+    }
+    if (!in->acknowledges || upstream_is_mirror(in))
+        return false;
+    for (struct byte_reader list = finished_list(in->all, origin_of(&in->name)); take_finished(&list, &f);) {
+        if (has_copied(&f, in, r, subject))
             return true;
     }
     return false;
