@@ -496,6 +496,8 @@ static bool make_loops(struct server *s, char *err)
     if (s->options->mqtt.l.port != 0 &&
         (s->mqtt = mqtt_server_new(&s->host, s->options, &s->jetstream)) == NULL)
         return server_fail(err, "out of memory");
+    if (s->mqtt != NULL)
+        monitor_mqtt(s->monitor, mqtt_server_host(s->mqtt));
     s->websocket = websocket_server_new(&s->host, s->mqtt == NULL ? NULL : mqtt_server_host(s->mqtt));
     return s->listener != NULL && s->websocket != NULL ? true : server_fail(err, "out of memory");
 }

@@ -12,6 +12,7 @@
 #ifndef DELIVERY_MQTT_COPY_H
 #define DELIVERY_MQTT_COPY_H
 
+#include "account/reply_prefix.h"
 #include "delivery/delivery.h"
 
 #define MQTT_COPY_HEAD SLICE_LIT("NATS/1.0\r\nNmqtt-Pub:")
@@ -28,6 +29,13 @@ static inline bool mqtt_copy_is_announced(slice hdr)
 {
     size_t at = MQTT_COPY_HEAD.len;
     return hdr.len > at && (hdr.ptr[at] == '1' || hdr.ptr[at] == '2') && slice_starts(hdr, MQTT_COPY_HEAD);
+}
+
+/* Returns whether the reply subject is that of an MQTT publisher which waits for a stream's PubAck. All
+ * subscribers see it on the `confirmed_subjects`, but it is no Response Topic. */
+static inline bool mqtt_copy_is_confirmed(slice reply)
+{
+    return reply.len > 0 && slice_starts(reply_prefix_strip(reply), SLICE_LIT("$MQTT.JSA."));
 }
 
 static inline bool mqtt_copy_exists(const struct origin *from, const struct message *m)

@@ -175,3 +175,8 @@ void mqtt_host_reloaded(struct mqtt_host *h, const struct mqtt_settings *setting
     atomic_store(&h->max_ack_pending, settings->max_ack_pending);
     pthread_mutex_unlock(&h->lock);
 }
+
+uint64_t mqtt_host_declined(const struct mqtt_host *h)
+{
+    return atomic_load(&h->declined);
+}

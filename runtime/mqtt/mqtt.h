@@ -20,7 +20,9 @@ struct websocket_request;
 struct mqtt_settings {
     bool no_v5; /* refuse MQTT 5 ("version: 3") */
     bool reject_qos2_publish, downgrade_qos2_subscribe;
-    bool ack_when_stream_full;     /* a full capturing stream closes no connection */
+    bool ack_when_stream_full; /* a full capturing stream closes no connection */
+    const slice *confirmed;    /* the subjects whose acknowledgements wait for a stream on any server */
+    size_t confirmed_count;
     int64_t ack_wait, api_timeout; /* ns */
     uint32_t max_ack_pending;
     uint32_t max_filters; /* per session */
@@ -89,6 +91,9 @@ void mqtt_accept(struct mqtt_host *h, struct net_loop *l, struct env_pipe *pipe)
  * keeps the socket and closes it. */
 void mqtt_accept_websocket(struct mqtt_host *h, struct websocket_upgrade *d,
                            const struct websocket_request *r);
+
+/* [any] Returns how often a member of a shared subscription could not be sent one of its messages. */
+uint64_t mqtt_host_declined(const struct mqtt_host *h);
 
 /* The delivery operations for DELIVERY_MQTT. */
 extern const struct delivery_ops mqtt_delivery_ops;

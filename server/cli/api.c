@@ -213,15 +213,19 @@ bool api_needs_midge(slice config)
     return false;
 }
 
-slice api_put_consumer(slice what, const char *stream, const char *name, slice config, const char *action)
+slice api_try_put_consumer(const char *stream, const char *name, slice config, const char *action)
 {
     slice filter = json_get_text(config, "filter_subject");
     slice request =
         json_set(cli_format("{\"action\":\"%s\"}", action), "stream_name", json_of_text(slice_str(stream)));
-    return api_call(
-        what,
+    return api_try(
         cli_format("CONSUMER.CREATE.%s.%s%s%.*s", stream, name, filter.len > 0 ? "." : "", CLI_S(filter)),
         json_set(request, "config", config));
+}
+
+slice api_put_consumer(slice what, const char *stream, const char *name, slice config, const char *action)
+{
+    return api_check(api_try_put_consumer(stream, name, config, action), what);
 }
 
 void api_check_unchanged(const char *stream, const char *consumer, slice config)

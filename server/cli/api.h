@@ -47,6 +47,8 @@ bool api_needs_midge(slice config);
 void api_check_unchanged(const char *stream, const char *consumer, slice config);
 /* Returns the consumer's info. `action` is "create" or "update". */
 slice api_put_consumer(slice what, const char *stream, const char *name, slice config, const char *action);
+/* The same, but the reply may hold an error. */
+slice api_try_put_consumer(const char *stream, const char *name, slice config, const char *action);
 
 /* Adds numbers from a server's replies. A sum that does not fit is clamped. */
 static inline int64_t api_sum(int64_t a, int64_t b)

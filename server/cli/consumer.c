@@ -1,9 +1,11 @@
 /* midge consumer: creating, showing, changing and deleting consumers, and taking their messages. */
+#include "jetstream/config/errors.h"
 #include "server/cli/api.h"
 #include "server/cli/commands.h"
 #include "server/cli/declare/config.h"
 #include "server/cli/json.h"
 #include "server/cli/output.h"
+#include "server/cli/pin.h"
 #include "server/cli/settings.h"
 
 #include <midge/ack.h>
@@ -38,7 +40,8 @@ static const struct flag config_flags[] = {
     {"dead-letter", FLAG_TEXT, "SUBJECT", "metadata.midge.dead_letter", "where messages go that it gives up"},
     {"stop-key", FLAG_CHOICE, "true|false", "metadata.midge.stop_key", "stop a key at its dead letter"},
     {"expire-after", FLAG_TEXT, "DURATION", "metadata.midge.expire_after",
-     "make a message a dead letter if it is not delivered by this age"},
+     "make a message a dead letter if it is not delivered by this age (auto: before max_age)"},
+    PIN_FLAG,
     {"pull", FLAG_SWITCH, NULL, NULL, "let clients pull the messages (the default)"},
     {"target", FLAG_TEXT, "SUBJECT", "deliver_subject", "push the messages to this subject"},
     {"deliver-group", FLAG_TEXT, "NAME", "deliver_group", "... to this queue group"},
@@ -216,12 +219,37 @@ static void print_info(slice info)
     api_print_cluster(info);
 }
 
-static void store(slice config, const char *action, const char *done)
+static slice setting_of(slice config, const char *key)
 {
-    slice what = named();
+    return json_get_key(json_get(config, "metadata"), slice_str(key));
+}
+
+/* A new dead-letter subject also gets the messages that max_age would remove. In a bucket they expire by
+ * design. */
+static slice with_expiry(slice config)
+{
+    bool wanted = flag_given("dead-letter") && setting_of(config, "midge.dead_letter").len > 0 &&
+                  !flag_given("expire-after") && setting_of(config, "midge.expire_after").len == 0 &&
+                  strncmp(operand(0), "KV_", 3) != 0;
+    return wanted ? json_set(config, "metadata.midge.expire_after", SLICE_LIT("\"auto\"")) : config;
+}
+
+/* Sends `config` with the expiry if it `may_expire`. Returns the reply, which may hold an error. */
+static slice put(slice config, bool may_expire, const char *action)
+{
     if (api_needs_midge(config))
-        cli_fail(CLI_FAILED, "%.*s: ordering by key and dead letters need a midge server", CLI_S(what));
-    slice info = api_put_consumer(what, operand(0), operand(1), config, action);
+        cli_fail(CLI_FAILED, "%.*s: ordering by key and dead letters need a midge server", CLI_S(named()));
+    slice expiring = may_expire ? with_expiry(config) : config;
+    slice info = api_try_put_consumer(operand(0), operand(1), expiring, action);
+    /* Releases up to 0.4.0 refuse "auto". */
+    if (api_error(info) == JS_ERR_CONSUMER_INVALID_POLICY && !slice_eq(expiring, config))
+        info = api_try_put_consumer(operand(0), operand(1), config, action);
+    return info;
+}
+
+static void print_result(slice info, const char *done)
+{
+    api_check(info, named());
     if (flag_on("json"))
         print_info(info);
     else
@@ -230,7 +258,7 @@ static void store(slice config, const char *action, const char *done)
 
 static void run_add(void)
 {
-    slice config = with_flags(config_from_file(SLICE_LIT("{\"ack_policy\":\"explicit\"}")));
+    slice given = config_from_file(SLICE_LIT("{\"ack_policy\":\"explicit\"}")), config = with_flags(given);
     slice in_file =
         json_get_text(config, json_get_text(config, "durable_name").len > 0 ? "durable_name" : "name");
     if (operand(1) == NULL && in_file.len == 0)
@@ -240,7 +268,12 @@ static void run_add(void)
     slice name = json_of_text(slice_str(operand_name(1, "consumer")));
     config =
         json_set(json_set(config, "name", name), "durable_name", flag_on("ephemeral") ? SLICE_EMPTY : name);
-    store(config, "create", "created");
+    operand_name(0, "stream");
+    slice pinned = pin_new_settings(given, config), info = put(pinned, true, "create");
+    /* A repeated command must match a consumer that exists without the pin and the expiry. */
+    if (api_error(info) == JS_ERR_CONSUMER_ALREADY_EXISTS && !slice_eq(with_expiry(pinned), config))
+        info = put(flag_given("pin") ? pinned : config, false, "create");
+    print_result(info, "created");
 }
 
 static bool has_interest_retention(void)
@@ -251,8 +284,8 @@ static bool has_interest_retention(void)
 
 static void run_edit(void)
 {
-    slice before = json_get(call("INFO", SLICE_EMPTY), "config"),
-          after = with_flags(config_from_file(before));
+    slice before = json_get(call("INFO", SLICE_EMPTY), "config"), given = config_from_file(before),
+          after = pin_new_settings(given, with_flags(given));
     if (flag_given("wait") && json_get(after, "backoff").len > strlen("[]") && !flag_given("backoff"))
         cli_fail(CLI_USAGE, "%.*s has a backoff, which replaces --wait: change --backoff", CLI_S(named()));
     struct config_changes changes = config_compare(&(struct config_kind){.is_consumer = true}, before, after);
@@ -266,7 +299,9 @@ static void run_edit(void)
         output_confirm("let the server delete %.*s when it is idle", CLI_S(named()));
     if (removes || consumer_changes_expire_sooner(&changes))
         api_check_unchanged(operand(0), operand(1), before);
-    store(after, "update", "updated");
+    slice info = put(after, setting_of(before, "midge.dead_letter").len == 0, "update");
+    slice again = pin_repeat_removal(before, after, info);
+    print_result(again.len > 0 ? put(again, false, "update") : info, "updated");
 }
 
 static void run_info(void)
@@ -427,7 +462,7 @@ static slice keyed_request(void)
 /* One request works for two seconds at most, and says where the next one goes on. */
 static void run_redrive(void)
 {
-    int64_t most = flag_number("count", INT64_MAX), redriven = 0, left = 0;
+    int64_t most = flag_number("count", INT64_MAX), redriven = 0, left = 0, skipped = 0;
     slice request = keyed_request(), reason = SLICE_EMPTY;
     if (most < 1)
         cli_fail(CLI_USAGE, "--count must be above 0");
@@ -441,6 +476,7 @@ static void run_redrive(void)
         api_check(reply,
                   unnamed ? cli_format("%.*s, without --from-stream (see also --from-domain)", CLI_S(named()))
                           : cli_format("%.*s, after %lld dead letters", CLI_S(named()), (long long)redriven));
+        skipped = api_sum(skipped, json_get_int(reply, "skipped"));
         left = api_sum(left, json_get_int(reply, "left"));
         reason = json_get_int(reply, "left") > 0 ? json_get_text(reply, "left_reason") : reason;
         more = json_get_bool(reply, "more");
@@ -448,9 +484,14 @@ static void run_redrive(void)
         request = json_set(request, "end_seq", json_get(reply, "end_seq"));
     }
     if (flag_on("json"))
-        json_print(cli_format("{\"redriven\":%lld,\"left\":%lld}", (long long)redriven, (long long)left));
+        json_print(
+            json_set(cli_format("{\"redriven\":%lld,\"left\":%lld}", (long long)redriven, (long long)left),
+                     "skipped", skipped > 0 ? json_of_int(skipped) : SLICE_EMPTY));
     else
         output_line("Dead letters redriven to %s > %s: %lld", operand(0), operand(1), (long long)redriven);
+    if (skipped > 0 && !flag_on("json"))
+        output_line("Dead letters deleted because their jobs were acknowledged late: %lld",
+                    (long long)skipped);
     output_flush();
     if (left > 0)
         cli_fail(CLI_FAILED, "dead letters that cannot be redriven: %lld; the last because: %.*s",

@@ -1,9 +1,11 @@
 /* midge stream: creating, showing, changing and deleting streams. backup.c has backups. */
+#include "jetstream/config/errors.h"
 #include "server/cli/api.h"
 #include "server/cli/commands.h"
 #include "server/cli/declare/config.h"
 #include "server/cli/json.h"
 #include "server/cli/output.h"
+#include "server/cli/pin.h"
 
 #include <midge/duration.h>
 
@@ -43,6 +45,7 @@ static const struct flag config_flags[] = {
     {"tier-local-age", FLAG_DURATION, "DURATION", NULL, "keep messages on the disk for this long"},
     {"tier-upload-interval", FLAG_DURATION, "DURATION", NULL,
      "upload a message after this time at most (5m)"},
+    PIN_FLAG,
     {"tier", FLAG_SWITCH, NULL, NULL, "upload to the tier; --no-tier fetches the messages back"},
     {"ack", FLAG_DENIAL, NULL, "no_ack", "acknowledge publishes (on; --no-ack turns it off)"},
     {"allow-direct", FLAG_SWITCH, NULL, "allow_direct", "allow direct gets"},
@@ -228,13 +231,18 @@ static void print_info(slice info)
 
 static void run_add(void)
 {
-    slice config = with_flags(config_from_file(SLICE_LIT("{}")));
+    slice in_file = config_from_file(SLICE_LIT("{}")), config = with_flags(in_file);
     const char *name =
         operand(0) != NULL ? operand_name(0, "stream") : cli_str(json_get_text(config, "name"));
     if (name[0] == '\0')
         cli_fail(CLI_USAGE, "usage: midge stream add STREAM");
     config = json_set(config, "name", json_of_text(slice_str(name)));
-    slice info = api_call(named(name), cli_format("STREAM.CREATE.%s", name), config);
+    slice pinned = pin_new_settings(in_file, config), suffix = cli_format("STREAM.CREATE.%s", name);
+    slice info = api_try(suffix, pinned);
+    /* A repeated command must match a stream that exists without a pin. */
+    if (api_error(info) == JS_ERR_STREAM_NAME_EXIST && !flag_given("pin") && !slice_eq(pinned, config))
+        info = api_try(suffix, config);
+    api_check(info, named(name));
     if (flag_on("json"))
         print_info(info);
     else
@@ -369,7 +377,9 @@ static void run_edit(void)
 {
     const char *name = operand_name(0, "stream");
     slice current = info_of(name), before = json_get(current, "config");
-    slice after = json_set(with_flags(config_from_file(before)), "name", json_of_text(slice_str(name)));
+    slice in_file = config_from_file(before);
+    slice after =
+        json_set(pin_new_settings(in_file, with_flags(in_file)), "name", json_of_text(slice_str(name)));
     if (json_get(after, "mirror").len > 0 &&
         json_get(after, "mirror_direct").len == 0) /* It follows the origin. */
         after = json_set(after, "mirror_direct", json_get(before, "mirror_direct"));
@@ -382,6 +392,9 @@ static void run_edit(void)
         api_check_unchanged(name, NULL, before);
     }
     slice info = api_call(named(name), cli_format("STREAM.UPDATE.%s", name), after);
+    slice again = pin_repeat_removal(before, after, info);
+    if (again.len > 0)
+        info = api_call(named(name), cli_format("STREAM.UPDATE.%s", name), again);
     if (flag_on("json"))
         print_info(info);
     else

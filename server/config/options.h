@@ -173,6 +173,7 @@ struct opt_jetstream {
     bool meta_compact_sync;
     bool stale_reads;
     bool balance_leaders;
+    bool pin_settings;
 };
 
 /* ---- cluster ----------------------------------------------------------------------------------------------
@@ -253,6 +254,7 @@ struct opt_mqtt {
     int64_t max_queued_messages, max_queued_bytes, session_expiry_ns; /* 0: no limit */
     bool queues_give_way_to_all;
     bool ack_when_stream_full;
+    struct opt_list confirmed_subjects;
     slice session_form; /* "queues", "consumers" or empty */
     bool reject_qos2_publish, downgrade_qos2_subscribe;
     int64_t version;        /* 5: clients of both versions; 3: only 3.1.1 */

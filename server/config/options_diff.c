@@ -673,6 +673,7 @@ static void compare_mqtt(struct compare *c)
                 b->max_queued_messages);
     if (a->max_queued_bytes != b->max_queued_bytes)
         changed(c, OPTIONS_AREA_CLIENTS, "Reloaded: MQTT max_queued_bytes = %" PRId64, b->max_queued_bytes);
+    compare_list(c, "MQTT confirmed_subjects", &a->confirmed_subjects, &b->confirmed_subjects);
     if (a->ack_when_stream_full != b->ack_when_stream_full)
         changed(c, OPTIONS_AREA_CLIENTS, "Reloaded: MQTT ack_when_stream_full = %s",
                 b->ack_when_stream_full ? "true" : "false");
@@ -774,6 +775,9 @@ static void compare_jetstream(struct compare *c)
         changed(c, OPTIONS_AREA_LABELS, "Reloaded: JetStream limits");
     if (!same_tier(&a->tier, &b->tier))
         changed(c, OPTIONS_AREA_LABELS, "Reloaded: JetStream tier");
+    if (a->pin_settings != b->pin_settings)
+        changed(c, OPTIONS_AREA_LABELS, "Reloaded: JetStream pin_settings = %s",
+                b->pin_settings ? "true" : "false");
     if (a->balance_leaders != b->balance_leaders)
         changed(c, OPTIONS_AREA_LABELS, "Reloaded: JetStream balance_leaders = %s",
                 b->balance_leaders ? "true" : "false");

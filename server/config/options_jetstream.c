@@ -355,6 +355,10 @@ static const struct opt_key keys[] = {
     OPT_KEY("balance_leaders", OPT_FIELD(OPT_BOOL, balance_leaders), OPT_DEFAULT(false), OPT_LIVE,
             "midge only. Let the leaders of streams and consumers even out among the servers that have this "
             "key."),
+    OPT_KEY(
+        "pin_settings", OPT_FIELD(OPT_BOOL, pin_settings), OPT_DEFAULT(false), OPT_LIVE,
+        "midge only. Keep the `midge.` settings that an update of a stream or consumer omits, unless it has "
+        "`midge.pin: false`."),
     OPT_KEY("meta_compact", OPT_FIELD_SET(OPT_INTEGER, meta_compact, set_meta_compact), OPT_NONE, OPT_LIVE,
             "Take the periodic snapshot of the meta group only when its log has more entries than this."),
     OPT_KEY("meta_compact_size", OPT_FIELD_SET(OPT_SIZE, meta_compact_size, set_meta_compact_size), OPT_NONE,

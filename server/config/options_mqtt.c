@@ -1,12 +1,35 @@
 /* mqtt { ... } */
 #include "server/config/options_listener_private.h"
 
+#include <midge/subject.h>
+
 #define ACK_PENDING_MAX    65535
 #define MQTT_REFERENCE_MAX 1024 /* as in mqtt/mqtt_private.h */
 
 static struct opt_mqtt *of(void *into)
 {
     return into;
+}
+
+static bool set_confirmed_subjects(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    const struct cfg_list *list;
+    if (!opt_list(r, e->value, &list))
+        return false;
+    slice *subjects = arena_array(r->arena, list->count + 1, sizeof *subjects);
+    if (subjects == NULL)
+        return false;
+    for (size_t i = 0; i < list->count; i++) {
+        if (!opt_string(r, list->items[i], &subjects[i]))
+            return false;
+        slice s = subjects[i];
+        if (!codec_subject_is_valid(s) || slice_eq_str(s, "#") ||
+            (s.len > 1 && slice_eq_str(slice_from(s, s.len - 2), "/#")))
+            opt_error(r, list->items[i], "confirmed_subjects: %s is no NATS subject such as \"dev.>\"",
+                      opt_quote(r, s));
+    }
+    of(into)->confirmed_subjects = (struct opt_list){subjects, list->count};
+    return true;
 }
 
 static bool set_ack_wait(struct opt_reader *r, void *into, const struct cfg_entry *e)
@@ -123,6 +146,9 @@ static const struct opt_key keys[] = {
     OPT_KEY("ack_when_stream_full", OPT_FIELD(OPT_BOOL, ack_when_stream_full), OPT_NONE, OPT_LIVE,
             "midge only. Acknowledge a message that a full stream has not captured, as the Go server does. "
             "Otherwise a client that cannot get a reason code is disconnected."),
+    OPT_KEY("confirmed_subjects", OPT_SET("list", set_confirmed_subjects), OPT_NONE, OPT_LIVE,
+            "midge only. Messages of QoS 1 and 2 on these subjects are acknowledged only after a stream has "
+            "stored them, also in a cluster."),
     OPT_KEY("session_expiry", OPT_FIELD_SET(OPT_DURATION, session_expiry_ns, set_session_expiry),
             OPT_UNSET("never"), OPT_LIVE,
             "midge only. Time without a connection after which any session ends."),

@@ -27,7 +27,7 @@ ROW_TABLE(ordering, ROW_NUMBER(ordering_row, active_keys, "active_keys"),
 
 ROW_TABLE(dead_letter, ROW_NUMBER(dead_letter_row, pending, "pending"),
           ROW_NUMBER(dead_letter_row, stored, "stored"), ROW_NUMBER(dead_letter_row, failures, "failures"),
-          ROW_STRING(dead_letter_row, error, "error"));
+          ROW_NUMBER(dead_letter_row, evicted, "evicted"), ROW_STRING(dead_letter_row, error, "error"));
 
 ROW_TABLE(consumer_config, ROW_STRING(consumer_config_row, description, "description"),
           ROW_NUMBER(consumer_config_row, max_ack_pending, "max_ack_pending"),
@@ -66,6 +66,8 @@ ROW_TABLE(tiering, ROW_STRING(tiering_row, problem, "problem"), ROW_NUMBER(tieri
 ROW_TABLE(state, ROW_NUMBER(state_row, messages, "messages"), ROW_NUMBER(state_row, bytes, "bytes"),
           ROW_NUMBER(state_row, first, "first_seq"), ROW_NUMBER(state_row, last, "last_seq"),
           ROW_NUMBER(state_row, subjects, "num_subjects"), ROW_NUMBER(state_row, consumers, "consumer_count"),
+          ROW_NUMBER(state_row, refused_copies, "midge_refused_copies"),
+          ROW_NUMBER(state_row, skipped_by_start, "midge_skipped_by_start"),
           ROW_OBJECT(state_row, tier, "midge_tier", tiering_table));
 
 ROW_TABLE(stream_config, ROW_NUMBER(stream_config_row, max_messages, "max_msgs"),

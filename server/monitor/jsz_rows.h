@@ -41,7 +41,7 @@ struct ordering_row {
 
 /* Of a consumer with a dead-letter subject; only its leader reports it. */
 struct dead_letter_row {
-    double pending, stored, failures;
+    double pending, stored, failures, evicted;
     slice error; /* empty while copies are stored */
 };
 
@@ -94,6 +94,7 @@ struct tiering_row {
 
 struct state_row {
     double messages, bytes, first, last, subjects, consumers;
+    double refused_copies, skipped_by_start;
     struct tiering_row tier;
     bool has_tier;
 };

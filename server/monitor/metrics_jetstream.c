@@ -175,6 +175,26 @@ static void put_streams(struct writer *w)
     }
 }
 
+/* Only streams that have missed messages have samples. */
+static void put_misses(struct writer *w)
+{
+    static const struct metric all[] = {
+        {"stream_refused_copies",
+         "Republished or pushed messages that the stream has refused on this server.",
+         offsetof(struct stream_row, state.refused_copies)},
+        {"stream_skipped_by_start", "Sequences of new origins that opt_start_seq has skipped on this server.",
+         offsetof(struct stream_row, state.skipped_by_start)},
+    };
+    for (size_t m = 0; m < COUNT(all); m++) {
+        for (size_t i = 0; i < w->count; i++) {
+            if (number_at(&w->rows[i], &all[m]) > 0) {
+                begin_stream_sample(w, &all[m], &w->rows[i]);
+                metrics_end_sample(w->m, number_at(&w->rows[i], &all[m]));
+            }
+        }
+    }
+}
+
 /* Only streams that have had damage have samples. */
 static void put_repairs(struct writer *w)
 {
@@ -416,6 +436,9 @@ static void put_consumer_features(struct writer *w)
         {{"consumer_dead_letter_stored", "Dead letters stored under this leader.", 0}, DEAD_LETTERS},
         {{"consumer_dead_letter_failures", "Failed attempts to store one under this leader.", 0},
          DEAD_LETTERS},
+        {{"consumer_dead_letter_evicted", "Messages that limits have removed without one under this leader.",
+          0},
+         DEAD_LETTERS},
         {{"consumer_dead_letter_failing", "1: dead letters cannot be stored now.", 0}, DEAD_LETTERS},
         {{"consumer_unread", "1: messages wait, and no client has read the consumer for a minute.", 0}, ANY},
     };
@@ -426,16 +449,10 @@ static void put_consumer_features(struct writer *w)
                 const struct ordering_row *o = &c->ordering;
                 const struct dead_letter_row *d = &c->dead_letter;
                 const bool has[] = {c->group.replicas.count > 0, c->has_ordering, c->has_dead_letter, true};
-                const double values[COUNT(all)] = {worst_lag(&c->group),
-                                                   o->active_keys,
-                                                   o->blocked_keys,
-                                                   o->waiting,
-                                                   o->full,
-                                                   d->pending,
-                                                   d->stored,
-                                                   d->failures,
-                                                   d->error.len > 0,
-                                                   c->problem.len > 0};
+                const double values[COUNT(all)] = {
+                    worst_lag(&c->group), o->active_keys, o->blocked_keys, o->waiting, o->full,
+                    d->pending,           d->stored,      d->failures,     d->evicted, d->error.len > 0,
+                    c->problem.len > 0};
                 if (!has[all[m].feature] || !leads(w, &c->group))
                     continue;
                 begin_consumer_sample(w, &all[m].metric, &w->rows[i], c);
@@ -557,6 +574,7 @@ void metrics_put_jetstream(const struct metrics *m, slice server_name, slice dom
     put_server(&w);
     put_accounts(&w);
     put_streams(&w);
+    put_misses(&w);
     put_repairs(&w);
     put_tier_service(&w);
     put_tiers(&w);

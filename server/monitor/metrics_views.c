@@ -60,6 +60,8 @@ static const char *const number_help[][2] = {
     {"varz_midge_store_size_bytes", "Size of the file system of the store in bytes."},
     {"varz_midge_mqtt_dropped_msgs",
      "Messages that the queues of MQTT sessions have dropped on this server."},
+    {"varz_midge_mqtt_declined_msgs",
+     "Times that a member of a shared subscription could not be sent a message."},
     {"varz_midge_set_aside_items", "Streams and consumers that are set aside in the store."},
     {"varz_midge_set_aside_bytes", "Bytes on disk that are set aside in the store."},
     {"varz_jetstream_stats_memory", "Bytes of memory that streams use."},

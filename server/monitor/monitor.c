@@ -335,6 +335,11 @@ int monitor_profiling_port(const struct monitor *m)
 
 /* ---- life ---- */
 
+void monitor_mqtt(struct monitor *m, const struct mqtt_host *host)
+{
+    m->mqtt = host;
+}
+
 void monitor_jetstream(struct monitor *m, struct js_node *node)
 {
     m->jetstream = node;

@@ -35,6 +35,9 @@ struct monitor *monitor_new(const struct monitor_config *config);
 struct js_node;
 /* Sets the JetStream that the views show; NULL: none. It must live until the loops have ended. */
 void monitor_jetstream(struct monitor *m, struct js_node *node);
+struct mqtt_host;
+/* Sets the MQTT state that /varz reports, before the loops start. It must live until they have ended. */
+void monitor_mqtt(struct monitor *m, const struct mqtt_host *host);
 struct mailbox;
 /* [any] Sets the system account's request queue, which monitoring reports. It must live until the loops have
  * ended. */

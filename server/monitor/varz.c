@@ -5,6 +5,7 @@
 #include "client/urls.h"
 #include "fabric/fabric.h"
 #include "fabric/view.h"
+#include "mqtt/mqtt.h"
 #include "server/wiring/cluster.h"
 #include "server/monitor/jsz.h"
 #include "server/monitor/listeners.h"
@@ -121,6 +122,8 @@ static void put_identity(struct view_request *a, const struct options *o)
         codec_json_put_uint(w, "midge_set_aside_bytes", aside.bytes);
         codec_json_put_uint(w, "midge_mqtt_dropped_msgs", js_view_mqtt_dropped(jetstream));
     }
+    if (a->monitor->mqtt != NULL)
+        codec_json_put_uint(w, "midge_mqtt_declined_msgs", mqtt_host_declined(a->monitor->mqtt));
     codec_json_put_string(w, "host", o->host);
     codec_json_put_int(w, "port", atomic_load(a->monitor->config.port));
     put_true(w, "auth_required", accounts_auth_required(accounts_now(&a->monitor->config.host->accounts)));

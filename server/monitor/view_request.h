@@ -47,6 +47,7 @@ struct monitor {
     _Atomic uint64_t asked[MONITOR_VIEWS]; /* counts the HTTP requests */
     struct http_server *http, *profiling;
     _Atomic(struct js_node *) jetstream;         /* NULL: no JetStream */
+    const struct mqtt_host *mqtt;                /* NULL: no MQTT */
     const struct fabric *_Atomic fabric;         /* NULL: no fabric */
     struct mailbox *_Atomic requests;            /* the system account's request queue, or NULL */
     pthread_mutex_t lock;                        /* guards the fields up to `cpu` */

@@ -79,6 +79,8 @@ static struct mqtt_settings settings_of(const struct mqtt_server *s, const struc
         .reject_qos2_publish = m->reject_qos2_publish,
         .downgrade_qos2_subscribe = m->downgrade_qos2_subscribe,
         .ack_when_stream_full = m->ack_when_stream_full,
+        .confirmed = m->confirmed_subjects.items,
+        .confirmed_count = m->confirmed_subjects.count,
         .ack_wait = m->ack_wait_ns > 0 ? m->ack_wait_ns : 30 * SECOND,
         .api_timeout = m->api_timeout_ns > 0 ? m->api_timeout_ns : 30 * SECOND,
         .max_ack_pending = m->max_ack_pending > 0 ? (uint32_t)m->max_ack_pending : 1024,

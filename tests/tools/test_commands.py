@@ -265,6 +265,40 @@ def test_dead_letters(p):
     assert "--from-stream" in p.run("consumer", "redrive", "Q", "w", code=REFUSED)
 
 
+def test_new_settings_are_pinned(p):
+    p.program = MIDGE
+    tier = f"tier {{ url: 'file://{p.dir}/tier' }}"
+    server, _ = p.serve(f"jetstream {{ store_dir: js, {tier} }}")
+
+    def settings(*words):
+        metadata = p.json(*words)["config"]["metadata"]
+        return {key[len("midge."):]: value for key, value in metadata.items() if key.startswith("midge.")}
+
+    def update_as_a_worker(name, metadata):
+        config = {"durable_name": name, "ack_policy": "explicit", "metadata": metadata}
+        p.run("request", f"$JS.API.CONSUMER.CREATE.S.{name}", json.dumps({"stream_name": "S", "config": config}))
+        return settings("consumer", "info", "S", name)
+
+    assert settings("stream", "add", "S", "--subjects", "s") == {}
+    assert settings("stream", "add", "T", "--tier") == {"pin": "true", "tier.upload_interval": "5m"}
+    assert settings("stream", "edit", "T", "--no-tier", "-f") == {"pin": "true"}
+    whole = {"dead_letter": "dead", "expire_after": "auto", "pin": "true"}
+    for _ in range(2):
+        assert settings("consumer", "add", "S", "new", "--dead-letter", "dead") == whole
+    assert update_as_a_worker("new", {}) == whole
+    assert "dead_letter" not in settings("consumer", "edit", "S", "new", "--metadata", "midge.dead_letter=")
+    assert settings("consumer", "add", "S", "loose", "--order-by", "subject", "--no-pin")["pin"] == "false"
+    assert update_as_a_worker("loose", {}) == {}
+    # A script that has created its consumer with an earlier release can run again.
+    assert update_as_a_worker("old", {"midge.dead_letter": "dead"}) == {"dead_letter": "dead"}
+    assert settings("consumer", "add", "S", "old", "--dead-letter", "dead") == {"dead_letter": "dead"}
+    assert settings("consumer", "edit", "S", "old", "--description", "d") == {"dead_letter": "dead"}
+    server.terminate()
+    server.wait()
+    p.serve(f"jetstream {{ store_dir: js, pin_settings: true, {tier} }}")
+    assert settings("consumer", "edit", "S", "old", "--metadata", "midge.dead_letter=") == {"pin": "true"}
+
+
 def test_buckets(p):
     server, port = p.serve("jetstream { store_dir: js }")
     p.run("kv", "add", "b", "--history", "3")

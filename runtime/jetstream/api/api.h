@@ -199,6 +199,8 @@ struct js_api_sink {
     /* Writes the `alternates` field of a stream's info if the stream has mirrors, the nearest to the
      * client first. */
     void (*alternates)(void *ctx, slice account, slice stream, slice client, struct codec_json_writer *);
+    /* Returns whether the server has `pin_settings` now. May be NULL. */
+    bool (*pins_settings)(void *ctx);
 };
 
 /* The engine borrows the slices and `meta` for its lifetime. */

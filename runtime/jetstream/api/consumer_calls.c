@@ -194,7 +194,9 @@ static enum meta_verdict decide(struct js_call *call, struct meta_stream *s, con
     if (*c != NULL)
         keep_start(&config, &(*c)->config);
     struct consumer_config own;
-    struct codec_json_pair *pinned = NULL, *merged = NULL, *marked = NULL;
+    struct codec_json_pair *pinned = NULL, *merged = NULL, *marked = NULL, *all = NULL;
+    /* Settings that come only from the stream are not pinned, so that they can follow it. */
+    bool is_author = consumer_settings_named(&config);
     bool counted = (config.direct || config.sourcing) &&
                    (*c != NULL ? meta_consumer_is_counted(*c)
                                : js_requester_is_client(call->r.client, meta_charges_leaf_nodes(s)));
@@ -206,7 +208,13 @@ static enum meta_verdict decide(struct js_call *call, struct meta_stream *s, con
     bool copied =
         (!counted || marked != NULL) &&
         (*c == NULL || js_metadata_keep_pinned(&config.metadata, &(*c)->config.metadata, &pinned)) &&
-        consumer_settings_inherit(&config, &defaults, &merged) && consumer_config_copy(&own, &config);
+        consumer_settings_inherit(&config, &defaults, &merged) &&
+        (!call_pins_settings(call) ||
+         js_metadata_pin_all(&config.metadata,
+                             *c != NULL ? &(*c)->config.metadata : &(struct codec_json_map){0}, is_author,
+                             &all)) &&
+        consumer_config_copy(&own, &config);
+    free(all);
     free(marked);
     free(pinned);
     free(merged);

@@ -62,6 +62,9 @@ static bool keep_pinned(struct js_call *call, struct stream_config *next)
         return js_fail_text(&call->failure, JS_ERR_STREAM_INVALID_CONFIG, "%s",
                             "stream metadata " JS_PIN_KEY " must be \"true\" or \"false\"");
     bool ok = s == NULL || js_metadata_keep_pinned(&view.metadata, &s->config.metadata, &merged);
+    if (ok && merged == NULL && call_pins_settings(call))
+        ok = js_metadata_pin_all(
+            &view.metadata, s != NULL ? &s->config.metadata : &(struct codec_json_map){0}, true, &merged);
     if (merged != NULL && (ok = stream_config_copy(&copy, &view))) {
         stream_config_free(next);
         *next = copy;

@@ -118,8 +118,10 @@ static const char *read_expire_after(slice value, struct consumer_settings *s)
     const int64_t century = INT64_C(100) * 365 * 24 * 3600 * 1000000000;
     int64_t ns;
     slice unit;
-    if (codec_duration_read(value, &ns, &unit) != 0 || ns <= 0 || ns > century)
-        return "must be a positive duration, as in \"90m\"";
+    if (slice_eq_str(value, "auto"))
+        ns = CONSUMER_EXPIRE_AUTO;
+    else if (codec_duration_read(value, &ns, &unit) != 0 || ns <= 0 || ns > century)
+        return "must be a positive duration, as in \"90m\", or \"auto\"";
     s->expire_after = ns;
     return NULL;
 }
@@ -181,7 +183,8 @@ bool consumer_settings_read(const struct consumer_config *c, struct consumer_set
             ok = refuse(f, p, why);
         if (s != NULL && s->needs_order)
             needs_order = p;
-        if (s != NULL && s->needs_dead_letter)
+        if (s != NULL && s->needs_dead_letter &&
+            !slice_eq_str(p->value, "auto")) /* The commands add that one. */
             needs_dead_letter = p;
     }
     if (ok && needs_order != NULL && out->order_by == ORDER_BY_NOTHING)
@@ -274,8 +277,13 @@ bool consumer_settings_inherit(struct consumer_config *c, const struct stream_co
     *merged = calloc(count + offered, sizeof **merged);
     if (*merged == NULL)
         return false;
-    for (size_t i = 0; i < count; i++)
-        (*merged)[i] = c->metadata.items[i];
+    for (size_t i = 0; i < count; i++) {
+        struct codec_json_pair *p = &(*merged)[i];
+        *p = c->metadata.items[i];
+        slice given = js_metadata_get(&s->metadata, "midge.expire_after");
+        if (given.len > 0 && slice_eq_str(p->key, "midge.expire_after") && slice_eq_str(p->value, "auto"))
+            p->value = given;
+    }
     for (size_t i = 0; i < offered; i++) {
         if (!has_key(&c->metadata, room[i].key))
             (*merged)[count++] = room[i];

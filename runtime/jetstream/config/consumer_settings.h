@@ -28,6 +28,8 @@ struct consumer_settings {
     int64_t expire_after; /* ns after which an undelivered message becomes a dead letter; 0: never */
 };
 
+#define CONSUMER_EXPIRE_AUTO (-1) /* an expire_after that follows the stream's max_age */
+
 #define CONSUMER_KEY_PLACEHOLDER ".{{key}}"
 
 /* Returns the dead-letter subject without its placeholder. */

@@ -178,3 +178,55 @@ bool js_metadata_keep_pinned(struct codec_json_map *map, const struct codec_json
     free(kept);
     return ok;
 }
+
+bool js_metadata_is_setting(slice key)
+{
+    static const char *const others[] = {JS_PIN_KEY,          TIER_RECOVER_KEY,     TIER_TAKE_OVER_KEY,
+                                         TIER_READ_ONLY_KEY,  TIER_RECLAIM_KEY,     TIER_SKIP_KEY,
+                                         "midge.accept_loss", "midge.mirror_resume"};
+    bool is_setting = slice_starts(key, SLICE_LIT("midge."));
+    for (size_t i = 0; is_setting && i < sizeof others / sizeof others[0]; i++)
+        is_setting = !slice_eq_str(key, others[i]);
+    return is_setting;
+}
+
+static bool changes_a_setting(const struct codec_json_map *map, const struct codec_json_map *old)
+{
+    for (size_t i = 0; i < map->count; i++) {
+        const struct codec_json_pair *p = &map->items[i];
+        const struct codec_json_pair *was =
+            old->count > 0 ? bsearch(&p->key, old->items, old->count, sizeof *was, compare_key) : NULL;
+        if (js_metadata_is_setting(p->key) && (was == NULL || !slice_eq(was->value, p->value)))
+            return true;
+    }
+    return false;
+}
+
+static int compare_pairs(const void *a, const void *b)
+{
+    return compare_key(&((const struct codec_json_pair *)a)->key, b);
+}
+
+bool js_metadata_pin_all(struct codec_json_map *map, const struct codec_json_map *old, bool is_author,
+                         struct codec_json_pair **merged)
+{
+    size_t at = 0, count = 0;
+    *merged = NULL;
+    if (has_key(map, SLICE_LIT(JS_PIN_KEY)) || has_key(old, SLICE_LIT(JS_PIN_KEY)))
+        return true;
+    struct codec_json_pair *added = calloc(old->count + 1, sizeof *added);
+    if (added == NULL)
+        return false;
+    for (const struct codec_json_pair *p; (p = js_metadata_next_omitted(map, old, &at)) != NULL;) {
+        if (js_metadata_is_setting(p->key))
+            added[count++] = *p;
+    }
+    bool pins = count > 0 || (is_author && changes_a_setting(map, old));
+    if (pins) {
+        added[count++] = (struct codec_json_pair){SLICE_LIT(JS_PIN_KEY), SLICE_LIT("true")};
+        qsort(added, count, sizeof *added, compare_pairs);
+        *merged = merge(map, added, count);
+    }
+    free(added);
+    return !pins || *merged != NULL;
+}

@@ -44,6 +44,14 @@ bool js_metadata_pin_is_valid(const struct codec_json_map *);
  * which the caller frees and which is NULL if nothing is pinned. Returns false on allocation failure. */
 bool js_metadata_keep_pinned(struct codec_json_map *map, const struct codec_json_map *old,
                              struct codec_json_pair **merged);
+/* Implements the server's `pin_settings` for a request in which neither `map` nor `old` names JS_PIN_KEY. It
+ * adds the settings of `old` that `map` omits. It also adds that key if there were any, or if the request
+ * `is_author` of a new or changed setting. `old` is empty for a new stream or consumer. The result is as for
+ * js_metadata_keep_pinned. */
+bool js_metadata_pin_all(struct codec_json_map *map, const struct codec_json_map *old, bool is_author,
+                         struct codec_json_pair **merged);
+/* Returns whether the key is a lasting setting, and not the pin or a command such as midge.tier.recover. */
+bool js_metadata_is_setting(slice key);
 /* Returns the first key of `old` from index *at on that begins with "midge." and that `map` lacks, or NULL.
  * Advances *at. Both maps are sorted. */
 const struct codec_json_pair *js_metadata_next_omitted(const struct codec_json_map *map,

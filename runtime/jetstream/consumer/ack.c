@@ -179,8 +179,12 @@ static void answer_ack(const struct consumer *c, slice reply)
 static void take_plain(struct consumer *c, const struct codec_ack_reply *to, slice reply, int64_t now)
 {
     sample(c, to, now);
-    if (take_ack(c, to, now))
-        answer_ack(c, reply);
+    bool is_late = c->settings.dead_letter.len > 0 && awaits_ack(c, to->stream_seq) == NULL;
+    if (!take_ack(c, to, now))
+        return;
+    if (is_late)
+        redriven_note_late_ack(c, to->stream_seq, to->timestamp, now);
+    answer_ack(c, reply);
 }
 
 static bool take_term(struct consumer *c, const struct codec_ack_reply *to, slice reason, int64_t now)

@@ -201,6 +201,7 @@ bool start_again(struct consumer *c, uint64_t at, int64_t now)
     const struct consumer_entry e = {.kind = CONSUMER_ENTRY_RESET, .stream = at};
     bool written = decide(c, &e, now); /* The state in memory is reset even if its write fails. */
     c->next = at;
+    members_free(c);
     redriven_reset(c);
     (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
     buf_free(&c->undo);

@@ -284,6 +284,8 @@ static void run_timers(struct consumer *c, int64_t now)
         release_pin(c, "timeout", now);
     if (is_due(c, TIMER_ACK_WAIT, now))
         check_due(c, now);
+    if (is_due(c, TIMER_MEMBERS, now))
+        members_check(c, now);
     if (is_due(c, TIMER_FLOOR, now)) {
         check_floor(c, now);
         if (state_of(c)->pending.count > 0)
@@ -315,7 +317,7 @@ void consumer_run(struct consumer *c, int64_t now, unsigned budget)
         redrive_run(c, now);
     if (is_due(c, TIMER_UNREAD, now))
         check_readers(c, now);
-    if ((is_due(c, TIMER_EXPIRY, now) || c->timers[TIMER_READY] <= now) && c->settings.expire_after > 0)
+    if ((is_due(c, TIMER_EXPIRY, now) || c->timers[TIMER_READY] <= now) && expire_after(c) > 0)
         expire_undelivered(c, now, budget);
     if (is_due(c, TIMER_DEAD_LETTERS, now))
         dead_letters_run(c, now, budget);
@@ -450,6 +452,7 @@ void consumer_free(struct consumer *c)
     dead_letters_free(c);
     redrive_free(c);
     redriven_free(c);
+    members_free(c);
     free(c->original.ptr);
     buf_free(&c->undo);
     buf_free(&c->undo_positions);

@@ -12,6 +12,7 @@
 #include "jetstream/consumer/consumer.h"
 #include "store/listing.h"
 #include "base/due_heap.h"
+#include "base/names.h"
 #include "jetstream/consumer/seq_queue.h"
 
 #define MS  INT64_C(1000000)
@@ -41,6 +42,7 @@ enum timer {
     TIMER_REDRIVE, /* a redrive or release goes on, or its request times out */
     TIMER_EXPIRY,  /* the oldest undelivered message reaches midge.expire_after */
     TIMER_UNREAD,  /* check whether a client reads the backlog */
+    TIMER_MEMBERS, /* check whether the members of a shared subscription are still there */
     TIMERS
 };
 
@@ -164,10 +166,12 @@ struct consumer {
     uint64_t redrive_requests; /* numbers their requests */
     int64_t
         no_redrive_since; /* the wall time at which a redrive last deleted a letter, or this leader began */
-    int64_t log_eviction_at;   /* warn_of_eviction logs nothing before this time */
-    uint64_t expired_through;  /* no pending message up to this sequence is left to expire */
-    struct codec_out original; /* the restored headers of the last redriven message */
-    bool unread;               /* no client has used the consumer since its backlog was reported */
+    uint64_t evicted;     /* messages that a limit has removed without a dead letter, under this leader */
+    int64_t log_eviction_at[2]; /* no notice, and no warning, reports more of them before this time */
+    struct names members;       /* of a shared subscription, by reply subject; members.c */
+    uint64_t expired_through;   /* no pending message up to this sequence is left to expire */
+    struct codec_out original;  /* the restored headers of the last redriven message */
+    bool unread;                /* no client has used the consumer since its backlog was reported */
 
     struct waiting waiting;
     uint8_t pin[PIN_ID];
@@ -435,10 +439,24 @@ bool redriven_list_held(struct consumer *);
 void redriven_finished(struct consumer *, uint64_t seq, int64_t now);
 /* Reports that the stream has removed a message, so that a kept dead letter stays for good. */
 void redriven_removed(struct consumer *, uint64_t seq, int64_t now);
+/* Records an ack of a message that may already have a dead letter, so that a redrive skips that letter. `ts`
+ * is the message's timestamp. */
+void redriven_note_late_ack(struct consumer *, uint64_t seq, int64_t ts, int64_t now);
 /* Reports that the consumer sequences begin again. */
 void redriven_reset(struct consumer *);
 
+/* ---- members.c: the members of an MQTT shared subscription ---- */
+/* Notes that a pending message has just been delivered to this reply subject, if that is a member's. */
+void members_note_delivery(struct consumer *, slice reply, uint64_t seq, int64_t now);
+/* Notes that the member with this reply subject has left. */
+void members_note_leaving(struct consumer *, slice reply);
+/* Handles TIMER_MEMBERS. */
+void members_check(struct consumer *, int64_t now);
+void members_free(struct consumer *);
+
 /* ---- expire.c ---- */
+/* Returns the age at which a message that waits for a delivery becomes a dead letter, or 0. */
+int64_t expire_after(const struct consumer *);
 /* Makes dead letters of at most `budget` expired messages, and sets TIMER_EXPIRY. */
 void expire_undelivered(struct consumer *, int64_t now, unsigned budget);
 
@@ -447,8 +465,9 @@ void expire_undelivered(struct consumer *, int64_t now, unsigned budget);
 void warn_of_settings(const struct consumer *, bool starting);
 /* Does the same after an update, and logs the features that it has turned off. */
 void warn_of_update(const struct consumer *, const struct consumer_config *old);
-/* Logs, at most once a minute, that a limit has removed a message without its dead letter. Call the first
- * before the consumer forgets message `seq`, and the second before it moves to the stream's first message. */
+/* Counts, and logs at most once a minute, that a limit has removed a message without its dead letter. Call
+ * the first before the consumer forgets message `seq`, and the second before it moves to the stream's first
+ * message. */
 void warn_of_eviction(struct consumer *, uint64_t seq, int64_t now);
 void warn_of_overtaking(struct consumer *, int64_t now);
 void warnings_write(struct codec_json_writer *, const struct consumer *, int64_t now);

@@ -183,7 +183,8 @@ bool dead_copy_read(slice hdr, const struct dead_origin *o, struct dead_letter_v
                                    .subject = value_of(hdr, OURS "Subject"),
                                    .id = value_of(hdr, "Nats-Msg-Id"),
                                    .key = value_of(hdr, OURS "Key"),
-                                   .omitted = value_of(hdr, OURS "Omitted").len > 0};
+                                   .omitted = value_of(hdr, OURS "Omitted").len > 0,
+                                   .terminated = slice_eq_str(value_of(hdr, OURS "Reason"), "terminated")};
     if (!slice_eq(v->consumer, o->consumer) || !slice_eq(value_of(hdr, OURS "Stream"), o->stream) ||
         !dead_copy_is_from(hdr, o->account, o->domain) || !is_subject(v->subject) ||
         !read_sequence(value_of(hdr, OURS "Sequence"), &v->seq) ||

@@ -39,7 +39,7 @@ struct dead_letter_view {
     slice consumer, subject, id, key;
     uint64_t seq;
     int64_t ts;
-    bool omitted;
+    bool omitted, terminated;
 };
 /* Returns true if the headers are those of a valid dead letter of the consumer that `origin` names. */
 bool dead_copy_read(slice hdr, const struct dead_origin *origin, struct dead_letter_view *);

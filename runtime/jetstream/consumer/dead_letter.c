@@ -167,6 +167,7 @@ static bool mark_and_queue(struct consumer *c, uint64_t dseq, uint64_t seq, int6
     if (!decide(c, &(struct consumer_entry){CONSUMER_ENTRY_DELIVERED, dseq, seq, 1, mark}, now))
         return false;
     dequeue(c, seq);
+    (void)remark(c, (struct remark){.kind = REMARK_LATE_ACK, .key = seq}, now); /* It has failed since. */
     run_at(c, CONSUMER_NOW);
     /* Without room the copy goes without the client's reason. */
     detail = slice_first(detail, remarked(c, REMARK_REASON)->count < DETAILS_MAX ? DEAD_DETAIL_MAX : 0);
@@ -367,8 +368,7 @@ static slice make_copy(struct consumer *c, const struct store_msg *m, int64_t ma
                                                                : DEAD_MAX_DELIVER;
     origin.nonce = (uint64_t)((consumer_mark(mark) - mark) / CONSUMER_NONCE_UNIT);
     origin.deliveries = origin.reason == DEAD_EXPIRED ? 0 : redeliveries_of(c, m->seq) + 1;
-    if (origin.reason == DEAD_MAX_DELIVER && c->settings.expire_after > 0 &&
-        may_deliver_again(c, origin.deliveries))
+    if (origin.reason == DEAD_MAX_DELIVER && expire_after(c) > 0 && may_deliver_again(c, origin.deliveries))
         origin.reason = DEAD_EXPIRED; /* while it waited for another delivery */
     origin.detail = remark_on(c, REMARK_REASON, m->seq).text;
     origin.key = key;
@@ -520,6 +520,8 @@ void dead_letters_write(struct codec_json_writer *w, struct consumer *c)
     codec_json_put_uint(w, "pending", count_marked(d));
     codec_json_put_uint(w, "stored", d->stored);
     codec_json_put_uint(w, "failures", d->failures);
+    if (c->evicted > 0)
+        codec_json_put_uint(w, "evicted", c->evicted);
     codec_json_key(w, SLICE_LIT("no_redrive_since"));
     js_time_write(w, js_time_at(c->no_redrive_since));
     if (state_of(c)->held > 0)

@@ -7,6 +7,19 @@
 #define DYING_MAX 4096 /* dead letters that may be under way before expiry waits for them */
 #define RETRY     (100 * MS)
 
+/* The margin lets a message that has just been delivered use up its ack wait, and still become a dead letter
+ * before max_age removes it. */
+int64_t expire_after(const struct consumer *c)
+{
+    if (c->settings.expire_after != CONSUMER_EXPIRE_AUTO)
+        return c->settings.expire_after;
+    int64_t age = span(c->stream->config->max_age), wait = span(c->config.ack_wait);
+    for (size_t i = 0; i < c->config.backoff.count; i++)
+        wait = span(c->config.backoff.items[i]) > wait ? span(c->config.backoff.items[i]) : wait;
+    int64_t margin = age / 10 + wait;
+    return age <= 0 ? 0 : age - (margin < age / 2 ? margin : age / 2);
+}
+
 /* Finds the oldest message that is yet to be delivered. A redriven message does not expire before its
  * delivery. */
 static enum found find_oldest(struct consumer *c, struct candidate *m, int64_t now)
@@ -40,7 +53,7 @@ static int64_t expire_redeliveries(struct consumer *c, int64_t now, unsigned bud
         if (dead_letters_count(c) >= DYING_MAX || awaits_ack(c, seq) == NULL ||
             (redriven.a == 0 && load_pending(c, seq, &m, now) != STORE_OK))
             return now + RETRY;
-        int64_t due = monotonic_of(c->stream, wrap_add(m.ts, c->settings.expire_after));
+        int64_t due = monotonic_of(c->stream, wrap_add(m.ts, expire_after(c)));
         if (due <= now && budget-- == 0)
             return CONSUMER_NOW;
         if (due <= now) {
@@ -62,8 +75,7 @@ void expire_undelivered(struct consumer *c, int64_t now, unsigned budget)
     for (; budget > 0 && dead_letters_count(c) < DYING_MAX; budget--) {
         struct candidate m = {.count = 1};
         enum found found = find_oldest(c, &m, now);
-        int64_t due =
-            found != FOUND ? 0 : monotonic_of(c->stream, wrap_add(m.msg.ts, c->settings.expire_after));
+        int64_t due = found != FOUND ? 0 : monotonic_of(c->stream, wrap_add(m.msg.ts, expire_after(c)));
         next = found == FOUND_NONE ? CONSUMER_IDLE : found == FOUND_WAIT ? now + RETRY : due;
         if (next > now)
             break;

@@ -195,6 +195,7 @@ void pull(struct consumer *c, const struct consumer_request *r, int64_t now)
 static void cancel(struct consumer *c, slice target, int64_t now)
 {
     struct request *r = c->waiting.first;
+    members_note_leaving(c, target);
     while (r != NULL && !pull_cancel_matches(target, r->reply))
         r = r->next;
     if (r == NULL)

@@ -121,7 +121,8 @@ struct redrive {
     uint64_t marked;        /* the message that was marked for that letter, or 0 */
     struct seq_queue ready; /* marked messages whose letters are deleted */
     int64_t until;
-    uint64_t done, left;
+    uint64_t acknowledged; /* the message of that letter if a late ack has finished it, or 0 */
+    uint64_t done, left, skipped;
     const char *why_left; /* of the last letter that was left */
 };
 
@@ -175,6 +176,8 @@ static void send_reply(const struct consumer *c, slice to, bool release, const s
     if (r != NULL && !release) {
         codec_json_put_string(&w, "stream", codec_out_slice(&r->stream));
         codec_json_put_uint(&w, "left", r->left);
+        if (r->skipped > 0)
+            codec_json_put_uint(&w, "skipped", r->skipped);
         if (r->why_left != NULL)
             codec_json_put_string(&w, "left_reason", slice_str(r->why_left));
     }
@@ -511,6 +514,22 @@ static bool will_pass_over(const struct consumer *c, const struct dead_letter_vi
            (store_subject_state(c->stream->store, v->subject, &on) != STORE_OK || on.last != v->seq);
 }
 
+/* A worker that terminates a message and then acknowledges it has not done the job. */
+static bool has_late_ack(const struct consumer *c, const struct dead_letter_view *v)
+{
+    const struct remark ack = remark_on(c, REMARK_LATE_ACK, v->seq);
+    return ack.a != 0 && ack.b == v->ts && !v->terminated;
+}
+
+/* Deletes the letter of a finished job, and lets its key go on if that has stopped. */
+static void skip_letter(struct consumer *c, uint64_t seq, bool is_held, int64_t now)
+{
+    if (is_held)
+        acknowledge(c, 0, seq, now);
+    c->redrive->acknowledged = seq;
+    delete_letter(c, now);
+}
+
 static void redrive_letter(struct consumer *c, const struct dead_letter_view *v, const struct letter *l,
                            int64_t now)
 {
@@ -519,7 +538,9 @@ static void redrive_letter(struct consumer *c, const struct dead_letter_view *v,
     const struct seqmap_entry *e = seqmap_get(&state_of(c)->pending, v->seq);
     bool exists = rc == STORE_OK && m.ts == v->ts;
     bool given_up = e != NULL && (consumer_is_held(e->b) || consumer_is_dying(e->b));
-    if (rc == STORE_AGAIN || (rc == STORE_EOF && e != NULL)) {
+    if (has_late_ack(c, v) && (e == NULL || e->b == CONSUMER_HELD)) {
+        skip_letter(c, v->seq, e != NULL, now);
+    } else if (rc == STORE_AGAIN || (rc == STORE_EOF && e != NULL)) {
         c->redrive->step = STEP_REREAD;
         set_timer(c, TIMER_REDRIVE, now + READ_RETRY);
     } else if (rc != STORE_OK && rc != STORE_NOT_FOUND && rc != STORE_EOF) {
@@ -549,7 +570,7 @@ static bool take_spent(struct consumer *c, uint64_t seq, const struct dead_lette
     if (cleanup && seq > r->at)
         forget_spent(c, r->at, seq - 1, now);
     r->at = seq;
-    r->marked = 0;
+    r->marked = r->acknowledged = 0;
     if (spent) {
         delete_letter(c, now);
         return true;
@@ -589,8 +610,13 @@ static void take_letter(struct consumer *c, const struct letter *l, int64_t now)
 
 static void letter_deleted(struct consumer *c, int64_t now)
 {
-    if (!forget_spent(c, c->redrive->at, c->redrive->at, now))
+    struct redrive *r = c->redrive;
+    if (r->acknowledged > 0) {
+        r->skipped++;
+        (void)remark(c, (struct remark){.kind = REMARK_LATE_ACK, .key = r->acknowledged}, now);
+    } else if (!forget_spent(c, r->at, r->at, now)) {
         count_redriven(c, now);
+    }
     pass_letter(c, NULL, now);
 }
 

@@ -1,6 +1,8 @@
 /* Tracks the messages that were redriven in place until they are finished (redrive.c). */
 #include "jetstream/consumer/consumer_private.h"
 
+#define LATE_ACKS_MAX 16384
+
 bool redriven_open(struct consumer *c)
 {
     if (c->redriven == NULL)
@@ -40,6 +42,17 @@ void redriven_removed(struct consumer *c, uint64_t seq, int64_t now)
     (void)remark(c, (struct remark){.kind = REMARK_KEPT, .key = seq}, now);
     if (c->redriven != NULL)
         seqmap_remove(&c->redriven->unseen, seq);
+}
+
+/* A repeated ack of a message without a dead letter looks the same. No redrive removes its remark, so the
+ * oldest ones give way. */
+void redriven_note_late_ack(struct consumer *c, uint64_t seq, int64_t ts, int64_t now)
+{
+    if (ts < 0 || !remark(c, (struct remark){REMARK_LATE_ACK, seq, .a = 1, .b = ts}, now))
+        return;
+    const struct seqmap *all = remarked(c, REMARK_LATE_ACK);
+    if (all->count > LATE_ACKS_MAX)
+        (void)remark(c, (struct remark){.kind = REMARK_LATE_ACK, .key = seqmap_after(all, 0)->key}, now);
 }
 
 void redriven_reset(struct consumer *c)

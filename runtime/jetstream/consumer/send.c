@@ -120,6 +120,7 @@ static enum sent serve(struct consumer *c, const struct candidate *m, struct sto
         return SENT_ELSE;
     }
     enum sent sent = record(c, m, now);
+    members_note_delivery(c, r->reply, m->msg.seq, now);
     charge(c, r, size, now);
     return sent;
 }

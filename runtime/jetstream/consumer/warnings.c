@@ -84,8 +84,9 @@ void warn_of_settings(const struct consumer *c, bool starting)
     if (!consumer_settings_read(&c->config, &settings, &why)) /* another server stored them unchecked */
         consumer_log(c, 2, "ignores a setting: %s", why.text);
     if (c->settings.dead_letter.len > 0 && c->settings.expire_after == 0 && c->stream->config->max_age > 0)
-        consumer_log(c, 2,
-                     "makes no dead letters of the messages that max_age removes; set midge.expire_after");
+        consumer_log(
+            c, 2,
+            "makes no dead letters of the messages that max_age removes; set midge.expire_after to \"auto\"");
     for (size_t i = 0; i < WARNINGS; i++) {
         if (!(starting && warnings[i].transient) && warnings[i].applies(c))
             consumer_log(c, 2, "has a setting that cannot work: %s", warnings[i].text);
@@ -113,45 +114,75 @@ void warn_of_update(const struct consumer *c, const struct consumer_config *old)
 
 /* ---- messages that a limit has removed ---- */
 
-/* A bucket's limits replace and expire values by design. */
-static bool may_report_eviction(const struct consumer *c, int64_t now)
+static bool may_lose_jobs(const struct consumer *c)
 {
     const struct stream_config *s = c->stream->config;
-    bool evicts = s->max_age > 0 || s->allow_msg_ttl || s->max_msgs_per_subject > 0 ||
-                  (s->discard == STORE_DISCARD_OLD && (s->max_msgs > 0 || s->max_bytes > 0));
-    return c->settings.dead_letter.len > 0 && evicts && now >= c->log_eviction_at &&
-           !slice_starts(s->name, SLICE_LIT("KV_"));
+    return c->settings.dead_letter.len > 0 &&
+           (s->max_age > 0 || s->allow_msg_ttl || s->max_msgs_per_subject > 0 ||
+            (s->discard == STORE_DISCARD_OLD && (s->max_msgs > 0 || s->max_bytes > 0)));
+}
+
+/* A bucket replaces a key's old values by design. The subject of a bulk removal is unknown. */
+static bool is_replaced_value(const struct consumer *c)
+{
+    const struct stream_config *s = c->stream->config;
+    struct store_subject_state on;
+    if (!slice_starts(s->name, SLICE_LIT("KV_")) || s->max_msgs_per_subject <= 0)
+        return false;
+    if (c->stream->removed_subject.len == 0)
+        return s->max_age <= 0;
+    return store_subject_state(c->stream->store, c->stream->removed_subject, &on) == STORE_OK &&
+           on.msgs >= (uint64_t)s->max_msgs_per_subject;
+}
+
+/* Counts the messages. Returns the level of their log line, or 0 if there has just been one. */
+static int count_evictions(struct consumer *c, uint64_t count, int64_t now)
+{
+    c->evicted += count;
+    if (now < c->log_eviction_at[0] && now < c->log_eviction_at[1])
+        return 0;
+    bool warns = !is_replaced_value(c);
+    if (now < c->log_eviction_at[warns])
+        return 0;
+    c->log_eviction_at[0] = now + EVICTION_APART;
+    c->log_eviction_at[warns] = now + EVICTION_APART;
+    return warns ? 2 : 1;
 }
 
 void warn_of_eviction(struct consumer *c, uint64_t seq, int64_t now)
 {
-    if (!may_report_eviction(c, now))
+    if (!may_lose_jobs(c))
         return;
     const struct seqmap_entry *e = seqmap_get(&state_of(c)->pending, seq);
     bool has_letter = e != NULL && (consumer_is_held(e->b) || remark_on(c, REMARK_REDRIVEN, seq).a != 0);
     if (has_letter || (e == NULL && (seq < c->next || seq <= state_of(c)->lasts_through)))
         return;
-    c->log_eviction_at = now + EVICTION_APART;
-    consumer_log(c, 2, "has lost message %llu to a limit of its stream, " NO_DEAD_LETTER,
-                 (unsigned long long)seq);
+    int level = count_evictions(c, 1, now);
+    if (level > 0)
+        consumer_log(c, level,
+                     "has lost message %llu to a limit of its stream, " NO_DEAD_LETTER " (%llu so far)",
+                     (unsigned long long)seq, (unsigned long long)c->evicted);
 }
 
-/* The subjects of the removed messages are unknown. A consumer with filters therefore needs a backlog. */
+/* The subjects of the removed messages are unknown. A consumer with filters therefore needs a backlog, and
+ * counts no more than that. */
 void warn_of_overtaking(struct consumer *c, int64_t now)
 {
-    if (!may_report_eviction(c, now))
+    if (!may_lose_jobs(c))
         return;
     uint64_t first = store_trusted_first(c->stream->store);
     const struct seqmap *pending = &state_of(c)->pending;
     for (const struct seqmap_entry *e = seqmap_after(pending, 0); e != NULL && e->key < first;
          e = seqmap_after(pending, e->key))
         warn_of_eviction(c, e->key, now);
-    if (now < c->log_eviction_at || c->next >= first || in_lasts(c) ||
-        (filter_of(c).count > 0 && c->ahead == 0))
-        return;
-    c->log_eviction_at = now + EVICTION_APART;
-    consumer_log(c, 2, "had not read sequences %llu to %llu, which its stream has removed " NO_DEAD_LETTER,
-                 (unsigned long long)c->next, (unsigned long long)first - 1);
+    uint64_t count = c->next < first && !in_lasts(c) ? first - c->next : 0;
+    if (filter_of(c).count > 0 && c->ahead < count)
+        count = c->ahead;
+    int level = count > 0 ? count_evictions(c, count, now) : 0;
+    if (level > 0)
+        consumer_log(c, level,
+                     "had not read sequences %llu to %llu, which its stream has removed " NO_DEAD_LETTER,
+                     (unsigned long long)c->next, (unsigned long long)first - 1);
 }
 
 /* ---- the info ---- */

@@ -1,5 +1,6 @@
 /* Requests a consumer from the origin, and handles the reply. */
 #include "jetstream/source/source_private.h"
+#include "jetstream/stream/misses.h"
 
 #include "jetstream/config/consumer_config.h"
 #include "jetstream/config/fields.h"
@@ -607,6 +608,21 @@ static bool had_no_durable(const struct upstream *in)
            (in->start != UINT64_MAX || (upstream_is_mirror(in) && in->seq > 0 && in->check.made_durable));
 }
 
+/* As in the Go server, opt_start_seq applies to each origin from which nothing has been copied yet. */
+static void warn_of_repeated_start(const struct upstream *in, int64_t now)
+{
+    const struct sourcing *s = in->all;
+    uint64_t start = in->config->opt_start_seq;
+    if (in->recreated && in->seq == 0 && start > 1 && !in->config->has_consumer &&
+        misses_add(s->options.stream, MISS_SKIPPED_BY_START, start - 1, now))
+        source_log(s, 2,
+                   "JetStream stream '%.*s > %.*s' skips the sequences below %" PRIu64
+                   " of the new stream '%.*s', because opt_start_seq applies again",
+                   (int)s->account.len, (const char *)s->account.ptr, (int)s->config->name.len,
+                   (const char *)s->config->name.ptr, start, (int)in->config->name.len,
+                   (const char *)in->config->name.ptr);
+}
+
 static void run(struct upstream *in, const struct answer *a, int64_t now)
 {
     uint64_t start = awaits_first_match(in) ? 0 : start_of(a);
@@ -626,6 +642,7 @@ static void run(struct upstream *in, const struct answer *a, int64_t now)
         fail(in, setup_error(in), "the position could not be taken over", now);
         return;
     }
+    warn_of_repeated_start(in, now);
     in->unawaited = takes_acks(a) && (in->unawaited || in->recreated || had_no_durable(in));
     in->attached_at = origin_time(a);
     if (in->seq < start) {

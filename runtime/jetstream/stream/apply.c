@@ -6,6 +6,7 @@
 #include "codec/sink.h"
 #include "jetstream/consumer/dead_copy.h"
 #include "jetstream/stream/loops.h"
+#include "jetstream/stream/republished.h"
 
 #include <inttypes.h>
 #include <midge/headers.h>
@@ -178,6 +179,7 @@ static void give_back(struct stream *s)
 
 static enum stream_applied refused(struct stream *s, const struct incoming *d)
 {
+    republished_note_refusal(d);
     if (!is_replicated(s) || !fast_applied(d, 0))
         reply_error(s, d->entry->message.reply, d->why, d->reveals_state ? reply_mark(s) : 0);
     return STREAM_REFUSED;

@@ -59,6 +59,7 @@ void stream_state_write(struct stream *s, struct codec_json_writer *w, const str
     if (s->consumer_registry.holder != NULL)
         s->consumer_registry.holder->write_state(s->consumer_registry.holder, w);
     codec_json_put_uint(w, "consumer_count", o->consumers > 0 ? o->consumers : stream_consumer_count(s));
+    misses_write(s, w);
     tiering_write(s, w);
     codec_json_object_end(w);
 }

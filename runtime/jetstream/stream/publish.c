@@ -33,6 +33,8 @@ static bool propose(struct incoming *d)
         d->no_interest = policy_skips(d);
         trace_outcome(d);
     }
+    if (v == VERDICT_REFUSED)
+        republished_note_refusal(d);
     if (v == VERDICT_REFUSED && !owed_postpone_refusal(d, reply))
         reply_error(s, reply, d->why, 0);
     if (v == VERDICT_DUPLICATE)

@@ -1,6 +1,7 @@
 /* Recognizes a republished copy, and removes the headers that were addressed to its first stream. */
 #include "jetstream/stream/republished.h"
 
+#include "base/log.h"
 #include "jetstream/stream/stream_private.h"
 
 #include <midge/headers.h>
@@ -78,4 +79,20 @@ bool republished_strip(const struct stream_config *c, const struct stream_messag
     bool stripped = copy_header_lines(out, COPY_REPUBLISH, slice_first(m->hdr, appended), c);
     codec_out_put(out, slice_from(m->hdr, appended));
     return stripped;
+}
+
+void republished_note_refusal(const struct incoming *d)
+{
+    struct stream *s = d->s;
+    const struct stream_entry *e = d->entry;
+    bool is_delivery = slice_starts(e->message.reply, SLICE_LIT("$JS.ACK."));
+    bool is_copy = e->message.reply.len == 0 && find_appended(e->message.hdr) > 0;
+    if (!s->leads || e->sourced || e->mirrored || e->trace_only || !(is_copy || is_delivery) ||
+        !misses_add(s, MISS_REFUSED_COPY, 1, d->now))
+        return;
+    stream_log(
+        s, 2, "JetStream stream '%.*s > %.*s' has refused a message on '%.*s' that %s (%llu so far): %s",
+        LOG_SLICE(s->account), LOG_SLICE(s->config.name), LOG_SLICE(slice_first(e->message.subject, 200)),
+        is_copy ? "a stream has republished" : "a push consumer has delivered",
+        (unsigned long long)s->misses.counts[MISS_REFUSED_COPY], d->why->text);
 }

@@ -2,7 +2,7 @@
  *
  * The copy has the headers that were addressed to the first stream. The second would refuse it for them, and
  * a copy has no reply subject to report that to. Headers are only removed, so a client that imitates a copy
- * gains nothing. The function is pure and may be called on any thread. */
+ * gains nothing. The functions run on the stream's thread. */
 #ifndef JETSTREAM_STREAM_REPUBLISHED_H
 #define JETSTREAM_STREAM_REPUBLISHED_H
 
@@ -12,5 +12,10 @@
  * block without them is then in `out`, unless that has run out of memory. The caller frees `out` in any case.
  */
 bool republished_strip(const struct stream_config *, const struct stream_message *, struct codec_out *out);
+
+struct incoming;
+/* Counts and logs the refusal of a message if it is a republished copy or a push consumer's delivery. Their
+ * senders do not learn of a refusal. */
+void republished_note_refusal(const struct incoming *);
 
 #endif

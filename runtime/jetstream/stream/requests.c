@@ -316,6 +316,7 @@ void stream_update(struct stream *s, const struct stream_config *next, slice met
     warn_of_removed_settings(s, &config);
     warn_of_unreached_consumers(s, &config);
     bool other_retention = config.retention != s->config.retention;
+    bool other_age = config.max_age != s->config.max_age;
     stream_config_free(&s->config);
     s->config = config;
     tiering_updated(s);
@@ -326,6 +327,10 @@ void stream_update(struct stream *s, const struct stream_config *next, slice met
     s->expire_at = stream_wall(s, now);
     if (other_retention)
         registry_retention_changed(s);
+    /* Their midge.expire_after may follow max_age. */
+    for (const struct stream_consumer *m = s->consumer_registry.with_dead_letters; other_age && m != NULL;
+         m = m->next_with_dead_letters)
+        m->ops->wake(m->consumer);
     s->schedules_scan |= config.allow_msg_schedules && s->schedules == NULL;
     if (!config.allow_atomic)
         atomic_batches_drop(s);

@@ -8,6 +8,7 @@
 
 #include "jetstream/config/document.h"
 #include "jetstream/config/stream_store.h"
+#include "jetstream/stream/misses.h"
 #include "jetstream/stream/bulk_removal.h"
 #include "jetstream/stream/headers.h"
 #include "jetstream/stream/history.h"
@@ -174,7 +175,8 @@ struct stream {
     uint64_t mapped;        /* subjects transformed so far */
     int64_t warn_of_age_at; /* no warning about a schedule that max_age will end before this time */
     int64_t warn_full_at;   /* no warning about a full stream's markers and schedules before this time */
-    int64_t warn_again;     /* no warning about republishing or schedules before this time */
+    struct misses misses;
+    int64_t warn_again; /* no warning about republishing or schedules before this time */
 
     /* Scratch buffers for rewritten and republished messages. */
     struct codec_out copy_subject;

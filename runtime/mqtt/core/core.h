@@ -126,8 +126,10 @@ bool mqtt_pause(struct mqtt_account *a, struct net_loop *l, int64_t delay, mqtt_
 bool mqtt_send_request(struct mqtt_account *a, struct net_loop *l, const struct mqtt_request *q,
                        mqtt_reply_fn *answer, void *ctx);
 /* [loop] Like mqtt_send_request for a message that the caller sends, once. Returns its reply subject, which
- * is valid until the callback, or an empty one instead of false. */
-slice mqtt_expect_reply(struct mqtt_account *a, struct net_loop *l, mqtt_reply_fn *fn, void *ctx);
+ * is valid until the callback, or an empty one instead of false. If the subject `is_public`, only a PubAck
+ * counts as a reply. */
+slice mqtt_expect_reply(struct mqtt_account *a, struct net_loop *l, bool is_public, mqtt_reply_fn *fn,
+                        void *ctx);
 /* [its loop] Ends a request without its callback. Does nothing if *handle is NULL. */
 void mqtt_cancel(struct mqtt_pending_request **handle);
 /* Returns when the request's lane last made progress, if it still waits for admission; otherwise 0. */
@@ -361,10 +363,12 @@ struct mqtt_host {
     bool alone;         /* no other server can have sessions in the same streams */
     atomic_bool ending; /* the server is shutting down: no session is opened for a client */
     atomic_uint open_sessions;
-    atomic_size_t retained_bytes; /* of the payloads in the indexes of all accounts */
-    struct net_timer discovery;   /* [first loop] */
-    size_t discovered;            /* the index of the next account that it looks at */
-    struct mqtt_waiter prepare;   /* of mqtt_host_prepare */
+    atomic_size_t retained_bytes;    /* of the payloads in the indexes of all accounts */
+    _Atomic uint64_t declined;       /* see mqtt_note_declined */
+    _Atomic int64_t log_declined_at; /* no line reports that before this time */
+    struct net_timer discovery;      /* [first loop] */
+    size_t discovered;               /* the index of the next account that it looks at */
+    struct mqtt_waiter prepare;      /* of mqtt_host_prepare */
     struct mqtt_clock {
         struct net_timer timer;
         int64_t offset; /* of the wall clock from the monotonic one at the last tick, at most */
@@ -462,6 +466,7 @@ struct mqtt {
     /* A reference to the session, for publishers on any loop. It is set before the first subscription, and
      * stays NULL if the session has consumers. */
     struct mqtt_session *receiver;
+    struct mqtt_crossing *crossing; /* crossing.h; changed under the outbox's lock. NULL: no look is due */
     struct mqtt_will *will;
     int64_t stored_at;  /* when a message of it was last stored, if no flush has followed; otherwise 0 */
     int64_t keep_alive; /* the longest silence that is allowed, in ns; 0: any */

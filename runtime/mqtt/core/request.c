@@ -371,11 +371,20 @@ static bool add_part(struct mqtt_pending_request *call, const struct came *k)
     return call->parts.len == k->total;
 }
 
+/* Any subscriber of the message may reply to a public subject. */
+static bool is_from_bystander(const struct mqtt_pending_request *call, const struct came *k)
+{
+    slice data = slice_make(k->data, k->len);
+    return is_kind(call, "CP") && !slice_starts(data, SLICE_LIT("{\"stream\":")) &&
+           !slice_starts(data, SLICE_LIT("{\"error\":{\"code\":"));
+}
+
 static void take_reply(struct mqtt_pending_request *call, const struct came *k)
 {
     if (is_kind(call, "ML") || is_kind(call, "SL")) /* Only the account's own streams reply to these. */
         call->account->store_is_remote = k->over_leaf;
-    if (call->waits || is_from_other_store(call, k) || (k->total > 0 && !add_part(call, k)))
+    if (call->waits || is_from_bystander(call, k) || is_from_other_store(call, k) ||
+        (k->total > 0 && !add_part(call, k)))
         return;
     const struct mqtt_reply r = {.data = k->total > 0 ? buf_view(&call->parts) : slice_make(k->data, k->len),
                                  .repeated = call->attempts > 1};
@@ -693,20 +702,28 @@ bool mqtt_pause(struct mqtt_account *a, struct net_loop *l, int64_t delay, mqtt_
     return !list->stopped && open_call(&wanted, &(struct message){.subject = SLICE_EMPTY}) != NULL;
 }
 
-slice mqtt_expect_reply(struct mqtt_account *a, struct net_loop *l, mqtt_reply_fn *fn, void *ctx)
+/* Nothing repeats a message that a stream without a leader has missed, so its client should do that soon. */
+#define PUBLIC_TIMEOUT (5 * MQTT_SECOND)
+
+slice mqtt_expect_reply(struct mqtt_account *a, struct net_loop *l, bool is_public, mqtt_reply_fn *fn,
+                        void *ctx)
 {
+    int64_t timeout = a->host->api_timeout;
+    if (is_public && timeout > PUBLIC_TIMEOUT)
+        timeout = PUBLIC_TIMEOUT;
     struct mqtt_request_table *list = &a->host->calls[l->index];
     const struct mqtt_pending_request wanted = {.id = ++list->last_id,
                                                 .loop = l,
                                                 .account = a,
                                                 .answer = fn,
                                                 .ctx = ctx,
-                                                .retry_timeout = a->host->api_timeout,
+                                                .kind = {'C', is_public ? 'P' : 'A'},
+                                                .retry_timeout = timeout,
                                                 .traits = PIPELINED};
     char room[MQTT_NAME];
     struct codec_out out = codec_out_on(room, sizeof room);
-    const struct message m = {
-        .reply = reply_subject(a->host, &(struct mqtt_request){.kind = "CA"}, l->index, wanted.id, &out)};
+    const struct message m = {.reply = reply_subject(a->host, &(struct mqtt_request){.kind = wanted.kind},
+                                                     l->index, wanted.id, &out)};
     const struct mqtt_pending_request *call = list->stopped ? NULL : open_call(&wanted, &m);
     return call != NULL ? call->reply : SLICE_EMPTY;
 }

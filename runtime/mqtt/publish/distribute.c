@@ -6,6 +6,7 @@
 #include "mqtt/retained/sync.h"
 #include "mqtt/publish/publish.h"
 
+#include <midge/subject.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -240,24 +241,38 @@ struct capture {
     struct mqtt_capture hook;
     const struct mqtt_publisher *publisher;
     struct mqtt_ack *ack;
-    bool failed;
+    bool is_public, failed;
 };
 
 static slice expect_ack(struct mqtt_capture *hook)
 {
     struct capture *c = CONTAINER_OF(hook, struct capture, hook);
-    slice reply = mqtt_expect_reply(c->publisher->account, c->publisher->loop, on_captured, c->ack);
+    slice reply =
+        mqtt_expect_reply(c->publisher->account, c->publisher->loop, c->is_public, on_captured, c->ack);
     if (reply.len > 0)
         mqtt_ack_wait(c->ack);
     c->failed |= reply.len == 0;
     return reply;
 }
 
-/* Publishes the live copy. `a`, unless it is NULL, waits for the stream that captures it. */
+static bool is_confirmed(struct mqtt_host *h, slice subject)
+{
+    const struct mqtt_settings settings = mqtt_settings_now(h);
+    bool found = false;
+    for (size_t i = 0; !found && i < settings.confirmed_count; i++)
+        found = codec_subject_matches(settings.confirmed[i], subject);
+    return found;
+}
+
+/* Publishes the live copy. `a`, unless it is NULL, waits for the stream that captures it. Only a reply
+ * subject in the message itself reaches a stream on another server. */
 static void publish_live(const struct mqtt_publisher *s, struct message *m, struct mqtt_ack *a)
 {
-    struct capture capture = {{expect_ack}, s, a, false};
-    s->from->capture = a != NULL ? &capture.hook : NULL;
+    struct capture capture = {
+        {expect_ack}, s, a, .is_public = a != NULL && is_confirmed(s->account->host, m->subject)};
+    if (capture.is_public)
+        m->reply = expect_ack(&capture.hook);
+    s->from->capture = a != NULL && !capture.is_public ? &capture.hook : NULL;
     tell_all(s, m);
     s->from->capture = NULL;
     if (capture.failed)

@@ -789,6 +789,14 @@ void mqtt_retained_match(struct mqtt_retained *r, slice filter, struct mqtt_matc
         qsort(out->items, out->count, sizeof(struct mqtt_message *), by_subject);
 }
 
+uint64_t mqtt_retained_last_seq(struct mqtt_retained *r)
+{
+    pthread_mutex_lock(&r->lock);
+    uint64_t seq = r->last_seq;
+    pthread_mutex_unlock(&r->lock);
+    return seq;
+}
+
 void mqtt_retained_collect(struct mqtt_retained *r, slice filter, struct mqtt_matches *out)
 {
     pthread_mutex_lock(&r->lock);

@@ -54,6 +54,9 @@ struct mqtt_matches {
  * (mqtt_parent_of). */
 void mqtt_retained_match(struct mqtt_retained *r, slice filter, struct mqtt_matches *out);
 
+/* Returns the sequence up to which the index has followed the stream. */
+uint64_t mqtt_retained_last_seq(struct mqtt_retained *r);
+
 /* Adds the messages and removals that match `filter` itself to *out, unsorted. */
 void mqtt_retained_collect(struct mqtt_retained *r, slice filter, struct mqtt_matches *out);
 /* Drops the messages, and empties the list. */

@@ -2,6 +2,7 @@
  * publisher's loop. QoS 1 and 2 and retained messages go through queue.c. */
 #include "delivery/mqtt_copy.h"
 #include "delivery/mqtt_warnings.h"
+#include "mqtt/session/crossing.h"
 #include "mqtt/session/session.h"
 #include "mqtt/format/sparkplug.h"
 
@@ -218,6 +219,23 @@ static bool begins(slice s, const char *with)
     return s.len >= n && memcmp(s.ptr, with, n) == 0;
 }
 
+void mqtt_note_declined(struct client *member)
+{
+    const int64_t apart = 600 * MQTT_SECOND;
+    struct mqtt_host *h = mqtt_of(member)->host;
+    uint64_t count = atomic_fetch_add(&h->declined, 1) + 1;
+    int64_t now = env_mono_ns(member->host->env), due = atomic_load(&h->log_declined_at);
+    if (now >= due && atomic_compare_exchange_strong(&h->log_declined_at, &due, now + apart))
+        log_wrn(
+            member->host->log,
+            "mid:%llu - A member of a shared subscription may not read one of its messages, or finds it too "
+            "large "
+            "(%llu so far). Such a message comes late, or with QoS 0 perhaps not at all. Give all members "
+            "the "
+            "same permissions and limits",
+            (unsigned long long)member->cid, (unsigned long long)count);
+}
+
 /* ---- what comes on the filter itself: QoS 0 ---- */
 
 static bool is_for(const struct sub *sub, const struct origin *from, const struct message *m)
@@ -266,15 +284,18 @@ static enum delivery_verdict send_direct(struct delivery *d, const struct origin
     struct mqtt_out p = {.subject = message_shown(m),
                          .payload = m->data,
                          .hdr = m->hdr,
-                         .reply = m->reply,
+                         .reply = mqtt_copy_is_confirmed(m->reply) ? SLICE_EMPTY : m->reply,
                          .options = sub->max,
                          .flags = retained || mqtt_retain_flag(sub->max, m->hdr)};
     outbox_lock(o);
-    bool open = o->state == OUTBOX_OPEN && !sub_closed(sub) && !denies(d, to, sub, p.subject);
+    bool listens = o->state == OUTBOX_OPEN && !sub_closed(sub);
+    bool open = listens && !denies(d, to, sub, p.subject);
     if (open && o->stalls && from->patient) {
         outbox_unlock(o);
         return DELIVERY_NOT_NOW;
     }
+    if (mqtt_of(to)->crossing != NULL && sub_queue(sub).len == 0)
+        mqtt_crossing_note_live(mqtt_of(to)->crossing, p.subject);
     open = open && (s == NULL || retained ||
                     speaks_for_all(s, sub, from->self == (const void *)sub->target, mqtt_copy_exists(from, m),
                                    &p, &ids));
@@ -284,7 +305,10 @@ static enum delivery_verdict send_direct(struct delivery *d, const struct origin
         o->last = d->loop->now;
         sub->delivered++;
     }
+    bool declines = listens && !sent && sub_queue(sub).len > 0 && o->state == OUTBOX_OPEN;
     outbox_unlock(o);
+    if (declines)
+        mqtt_note_declined(to);
     if (waits)
         sent = mqtt_order_post(s, &p);
     free(ids.ptr);

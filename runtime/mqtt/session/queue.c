@@ -296,6 +296,14 @@ void mqtt_entry_give_up(struct mqtt_session *s, struct mqtt_entry *e)
     e->restored = true;
 }
 
+/* Lets the consumer deliver the message again after `delay` ns, unless it is acknowledged before. */
+static void return_after(struct mqtt_session *s, const struct mqtt_entry *e, uint64_t delay)
+{
+    char body[64];
+    snprintf(body, sizeof body, "-NAK {\"delay\":%llu}", (unsigned long long)delay);
+    tell_consumer(s, e, slice_str(body));
+}
+
 /* The consumer may choose the same member again. So the message returns after a pause that doubles, and that
  * is random, to fall out of step with the members' pull requests. */
 void mqtt_entry_decline(struct mqtt_session *s, struct mqtt_entry *e)
@@ -306,13 +314,11 @@ void mqtt_entry_decline(struct mqtt_session *s, struct mqtt_entry *e)
         mqtt_entry_give_up(s, e);
         return;
     }
-    char body[64];
+    mqtt_note_declined(s->client);
     uint64_t random, pause = (uint64_t)MQTT_SECOND / 1000
                              << (ack.delivered < DOUBLINGS_MAX ? ack.delivered : DOUBLINGS_MAX);
     env_random(s->loop->env, &random, sizeof random);
-    pause = pause / 2 + random % (pause / 2);
-    snprintf(body, sizeof body, "-NAK {\"delay\":%llu}", (unsigned long long)pause);
-    tell_consumer(s, e, slice_str(body));
+    return_after(s, e, pause / 2 + random % (pause / 2));
     take_out(&s->queue, e);
     destroy(s, e);
     mqtt_session_wake(s);
@@ -632,6 +638,8 @@ static void orphan(struct mqtt_session *s, struct mqtt_entry *e)
         destroy(s, e);
         return;
     }
+    if (shared) /* Otherwise the consumer would give it to another member as soon as this one has left. */
+        return_after(s, e, (uint64_t)e->source.feed->consumer->ack_wait);
     clear_source(&s->queue, e);
     e->filter = NULL;
     if (!shared) {
@@ -686,6 +694,11 @@ void mqtt_queue_close(struct mqtt_session *s)
     for (struct mqtt_feed *f = s->shared; f != NULL; f = f->next) {
         each_of(&s->queue.publishes, f, give_back);
         mqtt_queue_drop_waiting(f);
+    }
+    for (struct mqtt_entry *e = s->queue.publishes.first, *next; e != NULL; e = next) {
+        next = e->next;
+        if (e->source.feed == NULL && e->ack != NULL) /* It is from a group that the session has left. */
+            give_back(s, e);
     }
 }
 

@@ -1,4 +1,5 @@
 /* A session's claim, its steps, its saves and its close. */
+#include "mqtt/session/crossing.h"
 #include "mqtt/session/session.h"
 
 #include <assert.h>
@@ -94,6 +95,7 @@ void mqtt_session_finish(struct mqtt_session *s)
     assert(s->awaited == 0 && s->writer == NULL && !s->finished);
     s->finished = s->closed = true;
     net_disarm(s->loop, &s->timer);
+    mqtt_crossing_end(s);
     mqtt_session_unload(s);
     mqtt_batch_free(s);
     if (s->claimed)

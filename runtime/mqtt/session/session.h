@@ -130,6 +130,8 @@ struct mqtt_filter {
     uint32_t retained_waiting; /* its entries in the queue's list of retained messages */
     uint32_t index;            /* while the record is written */
     uint64_t retained_seq;     /* of the retained stream at the last SUBSCRIBE */
+    uint64_t crossed_after,
+        crossed_through; /* crossing.c: the index's sequence then, and at the first look */
     char *retained_from; /* from the record: the first retained subject that was not sent; NULL: all were */
     /* With a queue: the filter and its parent are past these sequences, and past the reader's cursor unless
      * they are paused. */
@@ -138,9 +140,10 @@ struct mqtt_filter {
      * Up to `own_from` it delivers only what one of them matches. NULL: it has not. */
     char *inherited;
     uint64_t own_from;
-    uint8_t access; /* MQTT_ACCESS_ flags, from the record or the last login */
-    bool refused;   /* the login could not subscribe to it, as at max_subscriptions */
-    bool paused;    /* the present user may not subscribe to it */
+    uint8_t looks_left; /* crossing.c */
+    uint8_t access;     /* MQTT_ACCESS_ flags, from the record or the last login */
+    bool refused;       /* the login could not subscribe to it, as at max_subscriptions */
+    bool paused;        /* the present user may not subscribe to it */
     /* A SUBSCRIBE has lowered it to QoS 0. It stays in the queue until the connection closes, so that no
      * message is lost or overtaken. */
     bool lowered;
@@ -300,6 +303,9 @@ struct mqtt_out {
     uint8_t flags;    /* of the first byte */
     uint16_t id;      /* 0: QoS 0 */
 };
+/* [any loop] Counts that a member of a shared subscription could not be sent a message, because of its
+ * permissions or its Maximum Packet Size. The log reports that at most every ten minutes. */
+void mqtt_note_declined(struct client *member);
 /* [any loop, holding the outbox lock] Appends a PUBLISH to the outbox of `to`. `shared` is a body that holds
  * the payload, or NULL. Returns false if the packet is longer than the client accepts or the subject is no
  * valid topic. On allocation failure the outbox closes itself. */

@@ -6,6 +6,7 @@
  * wait for the index of retained messages, send SUBACK and queue the retained messages. UNSUBSCRIBE: delete
  * the consumers, save the record, open the queue, send UNSUBACK. */
 #include "mqtt/retained/retained.h"
+#include "mqtt/session/crossing.h"
 #include "mqtt/session/session.h"
 #include "mqtt/retained/sync.h"
 
@@ -205,8 +206,11 @@ static void answer_packet(struct mqtt_session *s, const struct packet *b)
         /* After a crash, the first message of the backlog must also get the next packet id again. */
         if (!item->is_new || (s->uncertain && s->queue.sent_at == 0))
             s->queue.retained_after = s->reading.newest > 0 ? s->reading.newest : s->reading.backlog;
-        if (f->group.len == 0 && (item->retain_handling == 0 || (item->retain_handling == 1 && item->is_new)))
+        if (f->group.len == 0 &&
+            (item->retain_handling == 0 || (item->retain_handling == 1 && item->is_new))) {
             mqtt_queue_retained(s, f, NULL);
+            mqtt_crossing_watch(s, f);
+        }
         start_feed(f->feeds[0]);
         start_feed(f->feeds[1]);
     }

@@ -36,6 +36,7 @@ enum remark_kind {
     REMARK_NOT_LAST,   /* by message that is the last of its subject only since a removal (lasts.c) */
     REMARK_EPOCH,      /* see jetstream/consumer/epochs.h */
     REMARK_RULES,      /* a: consumer_config_rules_digest of the last leader of a replicated consumer */
+    REMARK_LATE_ACK,   /* by message that was acknowledged when it awaited no ack; b: its timestamp */
     REMARK_KINDS
 };
 

@@ -91,7 +91,7 @@ struct js_node {
     _Atomic int64_t batch_timeout_ns, max_ha_assets, meta_entries, meta_bytes;
     atomic_bool no_stale_reads;
     _Atomic uint64_t max_queued_messages, max_queued_bytes;
-    atomic_bool queues_give_way_to_all;
+    atomic_bool queues_give_way_to_all, pins_settings;
 
     _Atomic uint64_t mqtt_dropped; /* by the queues of sessions, since the start */
 

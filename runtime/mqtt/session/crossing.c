@@ -1,0 +1,120 @@
+#include "mqtt/session/crossing.h"
+
+#include "base/hash.h"
+#include "mqtt/retained/retained.h"
+
+#include <stdlib.h>
+
+#define LOOKS_APART MQTT_SECOND
+
+enum { BITS = 8192, HASHES = 3 };
+
+struct mqtt_crossing {
+    struct net_timer timer;
+    uint64_t seed;
+    uint8_t live[BITS / 8]; /* under the outbox's lock */
+};
+
+void mqtt_crossing_note_live(struct mqtt_crossing *x, slice subject)
+{
+    uint64_t hash = hash_bytes(subject, x->seed);
+    for (int i = 0; i < HASHES; i++, hash /= BITS)
+        x->live[hash % BITS / 8] |= (uint8_t)(1u << hash % 8);
+}
+
+static bool has_had_live(struct client *c, slice subject)
+{
+    const struct mqtt_crossing *x = mqtt_of(c)->crossing;
+    uint64_t hash = hash_bytes(subject, x->seed);
+    bool found = true;
+    outbox_lock(&c->conn.out);
+    for (int i = 0; i < HASHES; i++, hash /= BITS)
+        found = found && (x->live[hash % BITS / 8] >> hash % 8 & 1) != 0;
+    outbox_unlock(&c->conn.out);
+    return found;
+}
+
+static void attach(struct client *c, struct mqtt_crossing *x)
+{
+    outbox_lock(&c->conn.out);
+    mqtt_of(c)->crossing = x;
+    outbox_unlock(&c->conn.out);
+}
+
+void mqtt_crossing_end(struct mqtt_session *s)
+{
+    struct mqtt_crossing *x = s->client != NULL ? mqtt_of(s->client)->crossing : NULL;
+    if (x == NULL)
+        return;
+    net_disarm(s->loop, &x->timer);
+    attach(s->client, NULL);
+    free(x);
+}
+
+static bool has_crossed(struct mqtt_session *s, const struct mqtt_filter *f, const struct mqtt_message *m)
+{
+    return m->seq > f->crossed_after && m->seq <= f->crossed_through &&
+           (m->qos == 0 || !mqtt_filter_is_stored(f)) &&
+           !(mqtt_is_reserved(f->subject) && m->subject.ptr[0] == '$') &&
+           !mqtt_retained_is_from_here(s->account->host, m->hdr) && !has_had_live(s->client, m->subject);
+}
+
+/* Returns false on allocation failure. */
+static bool send_crossed(struct mqtt_session *s, struct mqtt_filter *f)
+{
+    struct mqtt_matches found;
+    if (f->crossed_through <= f->crossed_after)
+        return true;
+    mqtt_retained_match(s->account->retained, f->subject, &found);
+    bool ok = !found.failed;
+    for (size_t i = 0; ok && i < found.count; i++)
+        ok = !has_crossed(s, f, found.items[i]) || mqtt_queue_add_retained(s, f, found.items[i]);
+    mqtt_matches_free(&found);
+    mqtt_order_update(s);
+    mqtt_session_wake(s);
+    return ok;
+}
+
+static void look(void *ctx)
+{
+    struct mqtt_session *s = ctx;
+    bool ok = true, goes_on = false;
+    if (s->closed)
+        return;
+    uint64_t last = mqtt_retained_last_seq(s->account->retained);
+    MQTT_EACH_FILTER(s, f)
+    {
+        if (f->looks_left == 0)
+            continue;
+        if (--f->looks_left == 0)
+            ok = ok && send_crossed(s, f);
+        f->crossed_through = last;
+        goes_on |= f->looks_left > 0;
+    }
+    if (!goes_on)
+        mqtt_crossing_end(s);
+    else
+        ok =
+            ok && net_arm(s->loop, &mqtt_of(s->client)->crossing->timer, s->loop->now + LOOKS_APART, look, s);
+    if (!ok)
+        mqtt_fail(s->client, "out of memory");
+}
+
+void mqtt_crossing_watch(struct mqtt_session *s, struct mqtt_filter *f)
+{
+    if (s->account->host->alone || s->closed)
+        return;
+    bool is_running = mqtt_of(s->client)->crossing != NULL;
+    f->crossed_after = mqtt_retained_last_seq(s->account->retained);
+    f->looks_left = is_running ? 3 : 2; /* A running timer may be due at once. */
+    if (is_running)
+        return;
+    struct mqtt_crossing *x = calloc(1, sizeof *x);
+    if (x == NULL || !net_arm(s->loop, &x->timer, s->loop->now + LOOKS_APART, look, s)) {
+        free(x);
+        mqtt_fail(s->client, "out of memory");
+        return;
+    }
+    x->seed = s->account->host->seed;
+    attach(s->client, x);
+}

@@ -1,0 +1,40 @@
+#include "server/cli/pin.h"
+
+#include "jetstream/config/metadata.h"
+#include "server/cli/api.h"
+#include "server/cli/arguments.h"
+#include "server/cli/json.h"
+
+#define PIN_PATH "metadata." JS_PIN_KEY
+
+static bool names_pin(slice config)
+{
+    return json_get_key(json_get(config, "metadata"), SLICE_LIT(JS_PIN_KEY)).len > 0;
+}
+
+static bool has_new_setting(slice before, slice after)
+{
+    for (struct json_walk w = json_walk_of(json_get(after, "metadata")); json_next(&w);) {
+        slice was = json_get_key(json_get(before, "metadata"), w.key);
+        if (js_metadata_is_setting(w.key) && !slice_eq(json_get_text(was, ""), json_get_text(w.value, "")))
+            return true;
+    }
+    return false;
+}
+
+slice pin_new_settings(slice before, slice after)
+{
+    if (flag_given("pin"))
+        return json_set(after, PIN_PATH, flag_on("pin") ? SLICE_LIT("\"true\"") : SLICE_LIT("\"false\""));
+    return !names_pin(after) && has_new_setting(before, after)
+               ? json_set(after, PIN_PATH, SLICE_LIT("\"true\""))
+               : after;
+}
+
+slice pin_repeat_removal(slice before, slice sent, slice info)
+{
+    slice stored = json_get(info, "config");
+    if (names_pin(before) || names_pin(sent) || !names_pin(stored) || !has_new_setting(sent, stored))
+        return SLICE_EMPTY;
+    return json_set(sent, PIN_PATH, SLICE_LIT("\"true\""));
+}

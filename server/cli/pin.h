@@ -1,0 +1,23 @@
+/* pin.h: pins the `midge.` settings that a command's flags give to a stream or consumer, so that an
+ * application's update does not remove them (docs/jetstream.md).
+ *
+ * Configurations are JSON texts. The functions run on the command's thread, and fail as api.h does. */
+#ifndef CLI_PIN_H
+#define CLI_PIN_H
+
+#include <midge/slice.h>
+
+#define PIN_FLAG                                                                                            \
+    {                                                                                                       \
+        "pin", FLAG_SWITCH, NULL, NULL, "keep midge's settings when an update omits them (on for new ones)" \
+    }
+
+/* Applies --pin and --no-pin to `after`, the configuration that the flags have made of `before`. Without
+ * either flag it pins a new or changed setting, unless `after` names midge.pin. */
+slice pin_new_settings(slice before, slice after);
+/* A server with `pin_settings` pins a configuration whose update omits a setting. Returns the configuration
+ * to send once more if that has undone a removal in `sent`, and otherwise an empty slice. `info` is the
+ * reply. */
+slice pin_repeat_removal(slice before, slice sent, slice info);
+
+#endif
