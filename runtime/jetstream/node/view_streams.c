@@ -43,6 +43,9 @@ static bool check_replica(const struct hosted_stream *h, struct finding about,
     const char *why = replica_health_error(h->replica, text);
     const struct replica_damage damage = replica_damage_of(h->replica);
     bool has_leader = hosted_stream_leads(h) || atomic_load(&h->role.leader) != 0;
+    /* A restart would not help, and the replica follows again while another member restarts. */
+    bool fails = why != NULL && (!damage.awaits_limit || damage.is_broken || damage.is_damaged);
+    about.passes_probe = about.passes_probe || !fails;
     if (why != NULL)
         problem_report(sink,
                        damage.is_broken    ? PROBLEM_STREAM_FAILED
@@ -57,7 +60,7 @@ static bool check_replica(const struct hosted_stream *h, struct finding about,
     if (damage.lost > 0)
         problem_report(sink, PROBLEM_MESSAGES_LOST, about, "up to %llu messages",
                        (unsigned long long)damage.lost);
-    return why != NULL;
+    return fails;
 }
 
 /* Returns true if it has reported something that fails the probe. A single server accepts clients while it

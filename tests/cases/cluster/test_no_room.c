@@ -75,9 +75,13 @@ static uint64_t bytes_on(unsigned server)
     return number_in(rig_monitor(r, server, "JSZ"), "\"bytes\":");
 }
 
-static bool rests(unsigned server)
+/* A limit does not fail the health check, so it shows there only after the problem's delay. */
+static bool rests(enum shortage kind)
 {
-    return rig_await_monitor(r, server, "HEALTHZ", "has stopped following");
+    if (kind != DISK)
+        rig_run(r, 130 * RIG_SECOND);
+    return rig_await_monitor(r, SMALL, "HEALTHZ", "has stopped following") &&
+           (strstr(r->reply, "\"status\":\"ok\"") != NULL) == (kind != DISK);
 }
 
 static bool purge(const char *request)
@@ -113,6 +117,19 @@ static void a_leader_at_its_limit_hands_over(void)
         CU_ASSERT_TRUE(bytes_on(SMALL) < MIB + MIB / 2 && rig_consume(r, "W", 3));
         rig_close(r);
     }
+}
+
+/* The mirror's consumer begins on the small member, which leads at first. */
+static void a_mirror_leaves_a_resting_replica(void)
+{
+    open_with_small_member(FILE_LIMIT, SMALL);
+    NEED(rig_expect(r, 0, "$JS.API.STREAM.CREATE.M",
+                    "{\"name\":\"M\",\"storage\":\"memory\",\"mirror\":{\"name\":\"S\"}}", "\"state\""));
+    rig_run(r, 2 * RIG_SECOND);
+    CU_ASSERT_FALSE(fills_up());
+    CU_ASSERT_TRUE(
+        rig_await(r, 0, "$JS.API.STREAM.INFO.M", "", text_of("\"last_seq\":%u,", (unsigned)published)));
+    rig_close(r);
 }
 
 /* The files of another stream reach the limit, which does not concern the stream in memory. */
@@ -155,10 +172,10 @@ static void a_full_follower_recovers(enum shortage kind, enum relief relief)
 {
     open_with_small_member(kind, 0);
     NEED(publish(10));
-    CU_ASSERT_TRUE(rests(SMALL));
+    CU_ASSERT_TRUE(rests(kind));
     if (relief == PURGE_AFTER_RESTART) {
         restart(SMALL, limits[kind]);
-        CU_ASSERT_TRUE(rests(SMALL) && publish(1));
+        CU_ASSERT_TRUE(rests(kind) && publish(1));
     }
     CU_ASSERT_TRUE(kind == DISK ? sim_disk_used(disk(SMALL)) < DISK_SIZE : bytes_on(SMALL) < 4 * MIB);
     if (relief == PURGE_WHILE_DOWN)
@@ -213,7 +230,7 @@ static void a_catch_up_that_does_not_fit_ends_after_a_purge(void)
         NEED(publish(10));
         r->jetstream = limits[kind];
         rig_start(r, SMALL);
-        CU_ASSERT_TRUE(rests(SMALL));
+        CU_ASSERT_TRUE(rests(kind));
         rig_run(r, 30 * RIG_SECOND);
         CU_ASSERT_TRUE(bytes_on(SMALL) < DISK_SIZE && purge("{\"keep\":20}"));
         CU_ASSERT_TRUE(rig_await_copy(r, SMALL, 20));
@@ -227,7 +244,7 @@ static void a_resting_member_returns_when_its_quorum_needs_it(void)
     for (enum shortage kind = 0; kind < SHORTAGES; kind++) {
         for (unsigned stopped = 0; stopped < 2; stopped++) {
             open_with_small_member(kind, stopped == 0 ? 1 : 0);
-            NEED(publish(10) && rests(SMALL));
+            NEED(publish(10) && rests(kind));
             if (stopped == 0)
                 rig_kill(r, 1);
             else
@@ -254,6 +271,7 @@ static void two_members_at_their_limit_refuse_publishes(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(a_leader_at_its_limit_hands_over),
+    UNIT_TEST(a_mirror_leaves_a_resting_replica),
     UNIT_TEST(an_idle_leader_hands_over_only_that_kind_of_stream),
     UNIT_TEST(a_full_follower_recovers_when_the_stream_shrinks),
     UNIT_TEST(a_disk_that_a_burst_has_filled_recovers),

@@ -34,11 +34,12 @@ static void review(struct group_member *m, const struct js_lag *lag, uint32_t le
         (void)handover_begin(&m->handover, to); /* It leads. */
 }
 
-/* A replica whose log has failed gets no more messages. Its heartbeats would tell a mirror or source that
- * nothing is missing, while the other replicas go on. */
+/* A replica that rests, or whose log has failed, gets no more messages. Its heartbeats would tell a mirror or
+ * source that nothing is missing, while the other replicas go on. */
 static void check_copiers(struct hosted_stream *h)
 {
-    if (replica_group(h) == NULL || js_group_state(replica_group(h)).role != RAFT_CLOSED)
+    if (replica_group(h) == NULL ||
+        (js_group_state(replica_group(h)).role != RAFT_CLOSED && !replica_damage_of(h->replica).rests))
         return;
     for (size_t i = 0; i < h->consumers.hosted.count; i++)
         hosted_consumer_turn_copier_away(h->consumers.hosted.items[i].value);

@@ -314,7 +314,7 @@ struct replica_damage replica_damage_of(const struct replica *r)
     if (r->repair.engine != NULL)
         repair_status(r->repair.engine, r->member.stream->shard->loop->now, &repair);
     return (struct replica_damage){s.broken || js_group_state(r->member.group).role == RAFT_CLOSED,
-                                   repair.damaged, repair.lost};
+                                   repair.damaged, repair.lost, r->rest.rests, replica_rest_awaits_limit(r)};
 }
 
 uint64_t replica_lag(const struct replica *r, slice peer)

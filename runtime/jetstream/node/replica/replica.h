@@ -101,9 +101,11 @@ bool replica_knows_consumer(const struct replica *, uint64_t meta_index);
 /* Returns an error for the health check, which may lie in `text`, or NULL if the replica is healthy. */
 const char *replica_health_error(const struct replica *, char text[JS_HEALTH_TEXT]);
 struct replica_damage {
-    bool is_broken;  /* It cannot write. */
-    bool is_damaged; /* It lacks messages, and is being repaired. */
-    uint64_t lost;   /* the damaged messages that no replica had, at most */
+    bool is_broken;    /* It cannot write. */
+    bool is_damaged;   /* It lacks messages, and is being repaired. */
+    uint64_t lost;     /* the damaged messages that no replica had, at most */
+    bool rests;        /* It has stopped following for lack of room. */
+    bool awaits_limit; /* It rests, and only because of the server's storage limit. */
 };
 struct replica_damage replica_damage_of(const struct replica *);
 /* Returns whether the stream has made proposals that are not in the log yet. */

@@ -196,6 +196,8 @@ void replica_rest_advise(struct replica *, const struct internal_msg *);
 void replica_rest_receive(struct replica *, const struct internal_msg *);
 /* Returns a static text for the health check, or NULL if the replica follows. */
 const char *replica_rest_health_error(const struct replica *);
+/* As in struct replica_damage. */
+bool replica_rest_awaits_limit(const struct replica *);
 void replica_rest_close(struct replica *);
 
 /* ==== config_watch.c: keeps a replica's group in step with the configuration that comes from the meta group

@@ -239,6 +239,11 @@ const char *replica_rest_health_error(const struct replica *r)
                  "that, or shrink the stream";
 }
 
+bool replica_rest_awaits_limit(const struct replica *r)
+{
+    return r->rest.rests && (r->rest.flags & DISK_FULL) == 0;
+}
+
 void replica_rest_close(struct replica *r)
 {
     js_unsubscribe(&r->box, r->system, &r->rest.replies, 1);
