@@ -11,6 +11,7 @@
 #include "simulations/mqtt/mqtt_sim.h"
 #include "simulations/mqtt/mqtt_slow_sim.h"
 #include "simulations/operator/operator_sim.h"
+#include "simulations/outage/outage_sim.h"
 #include "simulations/pipeline/pipeline_sim.h"
 #include "simulations/planned/planned_sim.h"
 #include "simulations/repair/repair_sim.h"
@@ -36,6 +37,7 @@ static const struct {
     {"guard", guard_sim},         {"guarded-work", guarded_work_sim},
     {"snapshot", snapshot_sim},   {"mqtt-fleet", mqtt_fleet_sim},
     {"mqtt-slow", mqtt_slow_sim}, {"copy", copy_sim},
+    {"outage", outage_sim},
 };
 enum { SIMULATIONS = sizeof simulations / sizeof simulations[0] };
 
