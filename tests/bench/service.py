@@ -98,7 +98,7 @@ async def bucket(w: World, meter: Meter) -> None:
         w.spawn(meter.repeat(lambda: client.request(b"key." + os.urandom(1).hex().encode(), b"value"), work=0))
 
 
-async def pipeline(w: World, meter: Meter, data: bytes, count: int) -> None:
+async def pipeline(w: World, meter: Meter, data: list[bytes], count: int) -> None:
     """Keeps 4,000 publishes in flight, as nats.go does. One whose ack does not come frees its place after a while."""
     client, window = await w.connect(w.near), asyncio.Semaphore(4000)
     await w.create(client, subjects=["bulk"], discard="new")
@@ -112,7 +112,7 @@ async def pipeline(w: World, meter: Meter, data: bytes, count: int) -> None:
 
     async def send() -> None:
         await meter.started.wait()
-        for _ in range(count):
+        for n in range(count):
             if window.locked():
                 try:
                     await asyncio.wait_for(window.acquire(), TIMEOUT)
@@ -120,7 +120,7 @@ async def pipeline(w: World, meter: Meter, data: bytes, count: int) -> None:
                     meter.errors += 1
             else:
                 await window.acquire()
-            client.publish(b"bulk", data, b"acks")
+            client.publish(b"bulk", data[n % len(data)], b"acks")
             await client.writer.drain()
 
     client.subscribe(b"acks", on_ack)
@@ -130,12 +130,12 @@ async def pipeline(w: World, meter: Meter, data: bytes, count: int) -> None:
 
 async def large_object(w: World, meter: Meter) -> None:
     """An object of 1 GiB, in 8,192 chunks. After its end, the pause says nothing."""
-    await pipeline(w, meter, CHUNK, 8192)
+    await pipeline(w, meter, [os.urandom(len(CHUNK)) for _ in range(64)], 8192)  # Equal chunks would compress.
 
 
 async def bulk_import(w: World, meter: Meter) -> None:
     """Messages of 200 bytes, as fast as they are acknowledged."""
-    await pipeline(w, meter, CHUNK[:200], 1 << 40)
+    await pipeline(w, meter, [CHUNK[:200]], 1 << 40)
 
 
 async def copy(w: World, meter: Meter, backlog: int, config: dict[str, object]) -> None:
@@ -149,8 +149,8 @@ async def copy(w: World, meter: Meter, backlog: int, config: dict[str, object]) 
     await w.create(hub, **config)
 
     async def read() -> None:
-        await site.request(b"reading", os.urandom(READING))
-        await asyncio.sleep(0.02)
+        site.publish(b"reading", os.urandom(READING))
+        await asyncio.sleep(0.02 - time.monotonic() % 0.02)
 
     async def watch() -> None:
         nonlocal hub
