@@ -109,8 +109,9 @@ void replica_on_note(void *ctx, const struct raft_effect *note)
         hosted_stream_wake(h);
         return;
     case RAFT_NOTE_LOST_QUORUM:
-        log_wrn(log, "JetStream cluster stream '%.*s > %s' has NO quorum, stalled",
-                LOG_SLICE(h->account->name), h->name);
+        log_about(log, LOG_WRN, hosted_names(h, SLICE_EMPTY),
+                  "JetStream cluster stream '%.*s > %s' has NO quorum, stalled", LOG_SLICE(h->account->name),
+                  h->name);
         atomic_store(&h->role.leaderless, h->shard->loop->now - HOSTED_LEADERLESS_NS - 1);
         group_advise(&r->member, NULL, GROUP_QUORUM_LOST);
         return;
