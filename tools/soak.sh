@@ -8,7 +8,7 @@
 #   jitter        the tests of real processes, with random delays                                  counts, runs to its end
 #   power         power cuts on ext4 and XFS images; needs root and loop devices                   counts, runs to its end
 #   simulations   every simulation, with fresh seeds                                               half of the rest
-#   faults        real processes under faults                                                      a quarter of the rest
+#   faults        real processes under faults, and in healthy use                                  a quarter of the rest
 #   fuzzers       every fuzzer                                                                     a quarter of the rest
 #
 # The rest is at least a quarter of MINUTES. SOAK_PARTS selects parts, and SOAK_SEED sets the first seed. A failing seed is
@@ -101,6 +101,7 @@ if [[ $parts == *" faults "* ]]; then
     campaign raft-processes tests/raft_process/soak.sh "$seconds" "$first_seed"
     campaign cluster-processes env SERVER_UNDER_TEST="$build/midge" CERTS="$build/certs" \
         node tests/clients/faults.mjs "$seconds" "$first_seed"
+    campaign healthy-use env SERVER_UNDER_TEST="$build/midge" MIDGE="$build/midge" node tests/clients/healthy.mjs $((minutes * 20))
 fi
 if [[ $parts == *" fuzzers "* ]]; then
     harnesses=(fuzz/fuzz_*.c)

@@ -36,6 +36,7 @@ foreach(test accounts backup buckets callout commands dashboard differences guar
              pipeline replace resolvers rolling sourcing streams system_replies watching)
     midge_client_test(js_${test} node tests/clients/${test}.mjs)
 endforeach()
+midge_client_test(js_healthy node tests/clients/healthy.mjs 3)
 midge_client_test(js_oidc_jose node tests/clients/oidc_jose.mjs 1000)
 midge_client_test(js_oidc_jose_long node tests/clients/oidc_jose.mjs 10000 2)
 midge_client_test(js_console node tests/clients/console/short.mjs)

@@ -13,6 +13,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { certs, freePort, isMidge, load, Peer, runAll, sleep, WAIT_MS } from './peer.mjs';
 import { accountToken, creds, FREE, sign } from './tokens.mjs';
+import { expectWarnings, LOGIN_REFUSED } from './warnings.mjs';
 
 const { credsAuthenticator } = load('@nats-io/transport-node');
 const { createAccount, createOperator, createUser } = load('@nats-io/nkeys');
@@ -300,6 +301,13 @@ async function serversOfAClusterAgree() {
 const probe = await Peer.start();
 const onMidge = await isMidge(probe.port);
 await probe.close();
+
+expectWarnings({
+    anAccountServerIsAsked: [/Account fetch failed/, LOGIN_REFUSED],
+    aSilentAccountServerDelaysOnlyItsLoginAndAReloadReplacesIt: [/Account fetch failed/],
+    whoHasAllAccountsIsSentNone: [/delete must be enabled/],
+    theOperatorNamesTheAccountServer: [/Trusted Operators should utilize a System Account/],
+});
 
 await runAll({
     whoHasAllAccountsIsSentNone, anAccountServerIsAsked, theOperatorNamesTheAccountServer, serversOfAClusterAgree,

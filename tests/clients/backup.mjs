@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { freePort, load, next, Peer, rejects, runAll, sleep } from './peer.mjs';
+import { expectWarnings, PLAIN_ERASE } from './warnings.mjs';
 
 const { headers } = load('@nats-io/transport-node');
 const { jetstream, jetstreamManager, AckPolicy } = load('@nats-io/jetstream');
@@ -446,4 +447,18 @@ const tests = {
 // The test plan gives the Go server only to with_go_client_js_backup.
 if (!process.env.NATS_SERVER)
     delete tests[WITH_GO];
+
+expectWarnings({
+    'backups move between this server and the Go server': [PLAIN_ERASE],
+    'a backup goes into a cluster, to one server and to three': [/is a Go server or an earlier midge/, PLAIN_ERASE],
+    'a stream in files comes back whole': [PLAIN_ERASE],
+    'what is restored is there after a restart': [PLAIN_ERASE],
+    'a receiver that stalls or goes away ends a snapshot': [PLAIN_ERASE, /Snapshot for stream '\$G > ORDERS' failed/],
+    'a backup without consumers': [PLAIN_ERASE],
+    'a backup of an older server keeps its time of creation': [/Restore for stream '\$G > WORK' failed/],
+    'an upload that stalls ends': [/Restore for stream '\$G > S' failed/],
+    'what can not be restored says why, and leaves nothing': [PLAIN_ERASE, /Restore for stream '\$G > CUT' failed/,
+        /Restore for stream '\$G > NOISE' failed/],
+});
+
 await runAll(tests);

@@ -10,6 +10,7 @@ import { createServer } from 'node:http';
 import { join, normalize, resolve } from 'node:path';
 import { chromium } from './chromium.mjs';
 import { load, next, runAll, startThings, within } from './peer.mjs';
+import { expectWarnings, PLAIN_WEBSOCKET } from './warnings.mjs';
 
 load('mqtt');
 
@@ -121,5 +122,10 @@ const tests = {
         return peer;
     },
 };
+
+expectWarnings({
+    '*': [PLAIN_WEBSOCKET],
+    'a page of another origin is turned away': [/websocket handshake error: origin not allowed: not in the allowed list/],
+});
 
 await runAll(tests);

@@ -10,6 +10,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { createConnection } from 'node:net';
 import { certs, isMidge, load, next, Peer, runAll, sleep, status, WAIT_MS, within } from './peer.mjs';
 import { accountToken, bytes, claimsOf, creds, FREE, now, sign } from './tokens.mjs';
+import { expectWarnings, LOGIN_REFUSED, PLAINTEXT, TLS_PROBE, VIOLATION } from './warnings.mjs';
 
 const { createAccount, createCurve, createOperator, createUser } = load('@nats-io/nkeys');
 
@@ -341,6 +342,18 @@ async function leafNodesAreAskedAboutToo() {
     for (const peer of [good, bad, hub])
         await peer.close();
 }
+
+expectWarnings({
+    '*': [PLAINTEXT, TLS_PROBE],
+    theServiceDecides: [/Auth callout service returned an error/, LOGIN_REFUSED, /No valid account "NOWHERE"/,
+        /Wrong issuer for auth callout/, /Auth callout signing key is unknown/,
+        /Authorization response had validation errors: Only Error or Jwt can be set/, VIOLATION],
+    leafNodesAreAskedAboutToo: [/Leafnode Error 'Authorization Violation'/, /Auth callout service returned an error/, LOGIN_REFUSED],
+    aNameThatIsOnlySaidCountsForNothing: [LOGIN_REFUSED],
+    anAccountHasItsOwnService: [/not permitted as valid account option/, LOGIN_REFUSED, /JetStream not enabled for account/,
+        /Auth callout service returned an error/],
+    onlyAUserJwtIsPassedAsOneWithoutAnOperator: [/Auth callout service returned an error/, LOGIN_REFUSED],
+});
 
 await runAll({
     theServiceDecides,

@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Peer, WAIT_MS, certs, nats, next, rejects, runAll, status, within } from './peer.mjs';
+import { expectWarnings, LOGIN_REFUSED, PLAINTEXT, TLS_PROBE, VIOLATION } from './warnings.mjs';
 
 // ---- tests ----
 
@@ -283,5 +284,15 @@ const tests = {
         return peer;
     },
 };
+
+expectWarnings({
+    '*': [PLAINTEXT, TLS_PROBE],
+    'user and password': [LOGIN_REFUSED],
+    token: [LOGIN_REFUSED],
+    permissions: [VIOLATION],
+    'TLS with a client certificate, handshake first': [/Clients that are not using "TLS Handshake First"/,
+        /TLS handshake error: tls: client didn't provide a certificate/],
+    nkey: [LOGIN_REFUSED],
+});
 
 await runAll(tests);

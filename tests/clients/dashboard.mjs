@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { Tab } from './chromium.mjs';
 import { ACCOUNTS, addConsumer, addExamples, addStream, closeCluster, eventually, HOSTILE, jetstreamOn, startCluster } from './monitored.mjs';
 import { nats, runAll } from './peer.mjs';
+import { expectWarnings, PLAINTEXT } from './warnings.mjs';
 
 const SIZES = { desktop: [1360, 800], phone: [375, 700] };
 const LONG = 'L'.repeat(200);
@@ -111,6 +112,10 @@ async function watchFailures(tab, peers) {
     await sees(tab, '.stale #banner.error', /No reply from this server/);
     await inspect(tab, 'no-server');
 }
+
+expectWarnings({
+    '*': [PLAINTEXT, /^Problem /, /^Healthcheck failed/],
+});
 
 await runAll({
     async 'the dashboard follows a cluster through failures, behind a password and a base path'() {

@@ -12,6 +12,7 @@ import { connect as connectTls, TLSSocket } from 'node:tls';
 import { until as untilWithin } from './cluster.mjs';
 import { certs, freePort, isMidge, load, nats, next, Peer, rejects, runAll, startThings, WAIT_MS, within } from './peer.mjs';
 import { accountToken, FREE, keyPair, sign } from './tokens.mjs';
+import { expectWarnings, PLAINTEXT, PLAIN_WEBSOCKET, TLS_PROBE, VIOLATION } from './warnings.mjs';
 
 const { createUser } = load('@nats-io/nkeys');
 const mqtt = load('mqtt');
@@ -308,4 +309,15 @@ process.on('exit', () => rmSync(folder, { recursive: true }));
 const probe = await Peer.start();
 const onMidge = await isMidge(probe.port);
 await probe.close();
+
+expectWarnings({
+    '*': [TLS_PROBE, PLAINTEXT, PLAIN_WEBSOCKET],
+    'a server of an unknown authority gets the alert bad_certificate': [/TLS leafnode handshake error/],
+    'a handshake that OCSP checks issues no ticket': [/Clients that are not using "TLS Handshake First"/],
+    'a restore goes by its backup, and leaves nothing if it fails': [/Restore for stream '\$G > S' failed/,
+        /Stream restore failed for '\$G > S'/, /JetStream removes stream '\$G > S', because its restore was not completed/],
+    'a reload reaches the connections between servers': [/Authorization Violation/],
+    'MQTT and WebSocket': [VIOLATION, /maximum payload exceeded/, /websocket handshake error: HTTP request is too long/],
+});
+
 await runAll({ ...likeGo, ...(onMidge ? unlikeGo : {}) });

@@ -10,6 +10,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { isWhole, loseNothing, until, withCluster } from './cluster.mjs';
 import { runAll, sleep } from './peer.mjs';
+import { expectWarnings } from './warnings.mjs';
 
 const seconds = Number(process.argv[2] ?? 25);
 let seed = Number(process.argv[3] ?? Date.now() % 1e6);
@@ -62,4 +63,5 @@ const tests = {
             loseNothing(peers, (jsm) => breakThings(peers, jsm), bytes)),
 };
 
+expectWarnings({ '*': [/./] }); // What the servers report depends on the faults that the seed draws.
 await runAll(tests, (2 * seconds + 300) * 1000); // what an hour has brought is read from each server

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { until, withCluster } from './cluster.mjs';
 import { Admin, dead, headersOf } from './keys_admin.mjs';
 import { next, Peer, rejects, runAll, sleep } from './peer.mjs';
+import { expectWarnings, PLAIN_ERASE } from './warnings.mjs';
 
 // Four workers take messages of five customers. One rejects some, and the consumer changes its leader or restarts.
 async function workersKeepOrder(a, disturb) {
@@ -162,6 +163,13 @@ async function walk(a, disturb) {
         await step(a, disturb);
     await a.nc.close();
 }
+
+expectWarnings({
+    'on one server that restarts': [PLAIN_ERASE, /has a setting that cannot work/, /its dead letter to 'dead\.jobs/,
+        /its dead letter to 'loop\./, /^Problem (dead_letters_failing|stream_full):/],
+    'on three servers whose leaders change': [PLAIN_ERASE, /has a setting that cannot work/, /its dead letter to 'dead\.jobs/,
+        /its dead letter to 'loop\./, /^Problem (dead_letters_failing|stream_full):/],
+});
 
 await runAll({
     async 'on one server that restarts'() {

@@ -5,6 +5,7 @@ import { until } from './cluster.mjs';
 import { Admin, dead, headersOf } from './keys_admin.mjs';
 import { freePort, Peer, rejects, runAll } from './peer.mjs';
 import { FREE, keyPair, LIMITS, sign } from './tokens.mjs';
+import { expectWarnings, PLAINTEXT } from './warnings.mjs';
 
 const go = process.env.NATS_SERVER;
 const ORDERED = { 'midge.order_by': 'subject' };
@@ -185,6 +186,19 @@ async function aMoveBackLosesNothing() {
     assert.deepEqual((await a.take('S', 'c', 3)).map((m) => m.string()), ['a', 'b', 'c']);
     return finish([peer], [a]);
 }
+
+expectWarnings({
+    '*': [PLAINTEXT],
+    'beside the Go server': [/set hardening\.check_targets/, /is a Go server or an earlier midge/],
+    'a move back loses nothing': [/has a setting that cannot work/],
+    'every way into one server': [/set hardening\.check_targets/, /has a setting that cannot work/,
+        /Restore for stream 'A > SAVED' failed/],
+    'every way into three servers': [/set hardening\.check_targets/, /has a setting that cannot work/,
+        /Restore for stream 'A > SAVED' failed/, /Stream restore failed for 'A > SAVED'/,
+        /JetStream removes stream 'A > SAVED', because its restore was not completed/],
+    'in operator mode, with a quota': [/resource limits exceeded for account/, /its dead letter to 'dead/,
+        /^Problem (account_near_limit|dead_letters_failing):/],
+});
 
 await runAll({
     'every way into one server': () => everyWayIn([undefined]),

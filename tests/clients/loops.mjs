@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { until } from './cluster.mjs';
 import { isMidge, Peer, runAll, skip, WAIT_MS } from './peer.mjs';
+import { expectWarnings, PLAINTEXT } from './warnings.mjs';
 
 const ask = async (nc, subject, body = {}) => (await nc.request(subject, JSON.stringify(body), { timeout: WAIT_MS })).json();
 async function api(nc, what, body) {
@@ -32,6 +33,15 @@ const onMidge = await isMidge(probe.port);
 await probe.close();
 if (!onMidge)
     skip('the Go server neither ends nor reports these loops');
+
+expectWarnings({
+    '*': [PLAINTEXT],
+    'a republish loop across accounts ends with a warning': [/stops republishing a message/, /^Problem stream_full:/],
+    'a loop of push consumers causes a warning when a stream is full': [/may be in a loop, because a push/,
+        /^Problem (copy_stopped|stream_full):/],
+    'a loop of external sources causes a warning, and a shared name does not': [/may be in a loop, because a source/,
+        /^Problem (copy_stopped|stream_full):/],
+});
 
 await runAll({
     'a republish loop across accounts ends with a warning': withAccounts(async (peer, x, y) => {

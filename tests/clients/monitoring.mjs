@@ -8,6 +8,7 @@ import { dirname, join, resolve } from 'node:path';
 import { ACCOUNTS, addConsumer, addExamples, addStream, api, closeCluster, eventually, HOSTILE, jetstreamOn, problemsOf, startCluster, startMonitored, store } from './monitored.mjs';
 import { freePort, load, nats, Peer, runAll, skip } from './peer.mjs';
 import { accountToken, creds, FREE, LIMITS, sign } from './tokens.mjs';
+import { expectWarnings, PLAINTEXT } from './warnings.mjs';
 
 const nkeys = load('@nats-io/nkeys');
 const go = process.env.NATS_SERVER ?? 'build/peer/nats-server';
@@ -338,4 +339,12 @@ const tests = {
 };
 
 const only = process.argv[2] ?? '';
+
+expectWarnings({
+    '*': [PLAINTEXT, /^Problem /, /^Healthcheck failed/],
+    'Go servers in operator mode are shown, also one that hangs': [/is a Go server or an earlier midge/],
+    'the password guards everything but the probes, and a reload changes it': [
+        /Monitoring refused a request with a wrong user or password/, /Healthcheck failed/],
+});
+
 await runAll(Object.fromEntries(Object.entries(tests).filter(([name]) => name.includes(only))), 280000);

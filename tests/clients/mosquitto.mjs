@@ -8,6 +8,7 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Peer, WAIT_MS, certs, freePort, runAll, skip, sleep, startThings, within } from './peer.mjs';
+import { expectWarnings, PLAIN_WEBSOCKET } from './warnings.mjs';
 
 if (spawnSync('mosquitto_pub', ['--help']).error)
     skip('no mosquitto_pub here (package mosquitto-clients)');
@@ -115,5 +116,9 @@ for (const more of ['', 'bridge_protocol_version mqttv31', 'bridge_protocol_vers
         return peer;
     };
 }
+
+expectWarnings({
+    '*': [PLAIN_WEBSOCKET],
+});
 
 await runAll(tests);

@@ -8,6 +8,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { WAIT_MS, certs, load, next, runAll, sleep, startThings, within } from './peer.mjs';
 import { FREE, LIMITS, accountToken, keyPair, sign } from './tokens.mjs';
+import { expectWarnings, LOGIN_REFUSED, PLAINTEXT, PLAIN_WEBSOCKET } from './warnings.mjs';
 
 const mqtt = load('mqtt');
 const nkeys = load('@nats-io/nkeys');
@@ -337,6 +338,16 @@ tests['a refused client ID with the same hash does not keep the owner out of its
         await device.subscribe('still/connected');
         await device.end();
     }
+});
+
+expectWarnings({
+    '*': [PLAIN_WEBSOCKET, PLAINTEXT],
+    'a shared subscription keeps what one member cannot have for another': [/A member of a shared subscription may not read/,
+        /Withheld a message on "jobs\.pay"/],
+    'a login by key': [LOGIN_REFUSED],
+    'who came by key proves it again, and stays who it is': [LOGIN_REFUSED],
+    'a renewed JWT with too few subscriptions closes only its client': [/maximum subscriptions exceeded/],
+    'a refused client ID with the same hash does not keep the owner out of its session': [/stored session does not match client ID/],
 });
 
 await runAll(tests);

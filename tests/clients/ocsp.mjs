@@ -13,6 +13,7 @@ import { connect as secure } from 'node:tls';
 import { Authority } from './authority.mjs';
 import { isMidge, next, Peer, runAll, sleep, WAIT_MS, within } from './peer.mjs';
 import { keyPair, sign } from './tokens.mjs';
+import { expectWarnings, PLAINTEXT, TLS_PROBE } from './warnings.mjs';
 
 const block = (c, more = '') => `tls { cert_file: "${c.cert}", key_file: "${c.key}", ca_file: "${c.ca}", timeout: 10, ${more} }`;
 const as = (c) => ({ tls: { certFile: c.cert, keyFile: c.key, caFile: c.ca } });
@@ -334,6 +335,25 @@ async function onMidge() {
     await probe.close();
     return yes;
 }
+
+expectWarnings({
+    '*': [TLS_PROBE, PLAINTEXT],
+    itShowsWhatItsCertificateAsksFor: [/has MustStaple but OCSP is disabled/],
+    aRevokedServerDoesNotStart: [/Found OCSP status/],
+    aRevokedServerEnds: [/Received OCSP status/],
+    itAsksAboutClients: [/OCSP verify fail/, /TLS handshake error: client not OCSP valid/],
+    aDelegateMayAnswer: [/Invalid OCSP response delegation: CN=good/, /TLS handshake error: client not OCSP valid/],
+    anAuthorityMayBeAway: [/OCSP verify fail/, /TLS handshake error: client not OCSP valid/, /Attempt to obtain OCSP response/,
+        /Failed to obtain OCSP CA response/],
+    anAnswerMayTakeItsWay: [/OCSP verify fail/, /TLS handshake error: client not OCSP valid/],
+    refusalsAreTold: [/OCSP verify fail/, /TLS handshake error: client not OCSP valid/],
+    leafNodesAreAskedAboutBothWays: [/OCSP verify fail/, /TLS leafnode handshake error/],
+    routesNeedAStaple: [/Found OCSP status/, /OCSP verify fail/, /TLS route handshake error/],
+    anAccountServerIsAskedAboutAndPinned: [/Trusted Operators should utilize a System Account/],
+    routesAreAskedAbout: [/OCSP verify fail/, /TLS route handshake error/],
+    gatewaysAreAskedAbout: [/OCSP verify fail/, /TLS gateway handshake error/],
+    aSilentAuthorityKeepsNobodyOut: [/Attempt to obtain OCSP response/, /Failed to obtain OCSP CA response/],
+});
 
 await runAll({
     itShowsWhatItsCertificateAsksFor, itKeepsWhatItWasTold, anAnswerMayHoldForEver, anotherResponderCanBeNamed, aRevokedServerDoesNotStart, aRevokedServerEnds,

@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ALGORITHMS, Key, Provider, Site, connectLine, converse, encode, keySet, login, now } from './oidc_issuer.mjs';
 import { Peer, WAIT_MS, certs, load, nats, next, runAll, sleep, startThings, status, within } from './peer.mjs';
+import { expectWarnings, LOGIN_REFUSED, PLAINTEXT, PLAIN_WEBSOCKET, TLS_PROBE, VIOLATION } from './warnings.mjs';
 
 const mqtt = load('mqtt');
 const WebSocket = load('ws');
@@ -617,5 +618,32 @@ const tests = {
         assert.equal(test('oidc: name\nserver_name: $oidc').status, 0);
     },
 };
+
+expectWarnings({
+    '*': [PLAINTEXT, PLAIN_WEBSOCKET, TLS_PROBE],
+    'a user cannot answer its own request on a subject of others': [VIOLATION],
+    'oidc-provider admits nats.js and MQTT.js, through a rotation and an outage': [VIOLATION, /OIDC token refused/, LOGIN_REFUSED,
+        /Cannot get the keys of the OIDC issuer/, /OIDC token cannot be checked now/, /^Problem oidc_issuer_failing:/],
+    'clients reconnect with a new token when theirs expires': [/OIDC token refused/, LOGIN_REFUSED],
+    'the first rule that matches decides': [/OIDC token refused/, LOGIN_REFUSED],
+    'an unsafe claim in a subject refuses the login, also in a deny list': [/OIDC token refused/, LOGIN_REFUSED],
+    'bad tokens are refused': [/OIDC token refused/, LOGIN_REFUSED],
+    'a token may have 32 KiB, and only CONNECT gets the longer line': [/OIDC token refused/, LOGIN_REFUSED,
+        /maximum control line exceeded/],
+    'no listener admits anonymous clients, and none of the other ports takes a token': [LOGIN_REFUSED,
+        /Monitoring refused a request with a wrong user or password/],
+    'a failed token reaches neither the callout, nor no_auth_user, nor a user without a password': [VIOLATION, /OIDC token refused/,
+        LOGIN_REFUSED],
+    'a listener with verify_and_map takes no token': [/OIDC token refused/, LOGIN_REFUSED],
+    'a reload to a silent source of keys ends connections at once, and lets them retry': [/OIDC token cannot be checked now/,
+        /Cannot get the keys of the OIDC issuer/, /^Problem oidc_issuer_failing:/],
+    'a reload applies changed rules, keys and issuers to open connections': [/OIDC token refused/, LOGIN_REFUSED],
+    'a delayed will is discarded after its rule has changed': [/a will is discarded/],
+    'no log, trace, endpoint or event shows a token': [/OIDC token refused/, LOGIN_REFUSED],
+    'unknown key IDs cause a bounded number of fetches, and hold up no other login': [/OIDC token refused/, LOGIN_REFUSED,
+        /OIDC token cannot be checked now/],
+    'keys come only over verified HTTPS from the configured issuer': [/Cannot get the keys of the OIDC issuer/, /OIDC token refused/,
+        LOGIN_REFUSED, /^Problem oidc_issuer_failing:/],
+});
 
 await runAll(Object.fromEntries(Object.entries(tests).filter(([name]) => name.includes(process.argv[2] ?? ''))));

@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ALGORITHMS, Key, encode, keySet, login, now } from './oidc_issuer.mjs';
 import { Peer, load, runAll } from './peer.mjs';
+import { expectWarnings, LOGIN_REFUSED } from './warnings.mjs';
 
 const jose = load('jose');
 const COUNT = Number(process.argv[2] ?? 10000);
@@ -152,5 +153,9 @@ async function compare() {
     assert.ok(counts.valid > COUNT / 8 && counts['altered, both refuse'] > COUNT / 4);
     return peer;
 }
+
+expectWarnings({
+    compare: [/OIDC token (refused|cannot be checked now)/, LOGIN_REFUSED, /Too many errors, some are not logged/],
+});
 
 await runAll({ compare }, 900000);

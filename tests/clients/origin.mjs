@@ -4,6 +4,7 @@
 // covers: JS-206 JS-208 JS-216 JS-218
 import assert from 'node:assert/strict';
 import { load, next, Peer, runAll, sleep } from './peer.mjs';
+import { expectWarnings } from './warnings.mjs';
 
 const { headers } = load('@nats-io/transport-node');
 const { jetstreamManager } = load('@nats-io/jetstream');
@@ -201,5 +202,11 @@ const tests = {
         return peer;
     },
 };
+
+expectWarnings({
+    'answers that do not reach the origin are told': [/is stalled on flow control/, /^Problem copy_stopped:/],
+    'an older origin is asked for less, and one that was made anew for all': [/was recreated, resetting source state/,
+        /^Problem copy_stopped:/],
+});
 
 await runAll(tests);

@@ -2,6 +2,7 @@
 #include "peer.h"
 
 #include <arpa/inet.h>
+#include <assert.h>
 #include <netinet/in.h>
 #include <signal.h>
 #include <sys/socket.h>
@@ -70,6 +71,7 @@ bool peer_start(struct peer *peer, const char *config)
 void peer_kill(struct peer *peer)
 {
     process_kill(&peer->process);
+    peer->was_killed = true;
 }
 
 void peer_signal(struct peer *peer, int number)
@@ -78,7 +80,52 @@ void peer_signal(struct peer *peer, int number)
         kill(peer->process.pid, number);
 }
 
-bool peer_stop(struct peer *peer)
+void peer_expect(struct peer *peer, const char *text)
+{
+    assert(peer->expected_count < sizeof peer->expected / sizeof peer->expected[0]);
+    peer->expected[peer->expected_count++] = text;
+}
+
+static bool is_expected(const struct peer *peer, const char *line)
+{
+    /* These depend on the machine and its load, as in warnings.mjs. */
+    static const char *const tolerated[] = {"Problem disk_",          "Problem jetstream_stalled",
+                                            "Problem no_quorum",      "Problem no_meta_leader",
+                                            "Problem server_offline", "_no_leader: ",
+                                            "has NO quorum, stalled", "Producer was stalled for a total of"};
+    bool expected =
+        strstr(line, " [WRN] ") == NULL && strstr(line, " [ERR] ") == NULL && strstr(line, " [FTL] ") == NULL;
+    expected |= peer->was_killed && (strstr(line, "Stream state outdated") != NULL ||
+                                     strstr(line, "Recovering stream state from index") != NULL);
+    for (size_t i = 0; !expected && i < peer->expected_count; i++)
+        expected = strstr(line, peer->expected[i]) != NULL;
+    for (size_t i = 0; !expected && i < sizeof tolerated / sizeof tolerated[0]; i++)
+        expected = strstr(line, tolerated[i]) != NULL;
+    return expected;
+}
+
+/* The lines of a Go server are not judged. */
+static bool is_quiet(const struct peer *peer)
+{
+    char *line = NULL;
+    size_t room = 0;
+    bool is_midge = false, quiet = true;
+    FILE *log = fopen(peer->log, "r");
+    if (log == NULL)
+        return false;
+    while (getline(&line, &room, log) >= 0) {
+        is_midge |= strstr(line, "[INF]   midge: ") != NULL;
+        if (is_midge && !is_expected(peer, line)) {
+            fprintf(stderr, "unexpected in the log: %s", line);
+            quiet = false;
+        }
+    }
+    free(line);
+    fclose(log);
+    return quiet;
+}
+
+static bool stop(struct peer *peer, bool checks_log)
 {
     peer_signal(peer, SIGINT);
     for (int i = 0; i < START_ATTEMPTS && !process_ended(&peer->process); i++)
@@ -91,11 +138,22 @@ bool peer_stop(struct peer *peer)
         bytes_free(&log);
     }
     process_kill(&peer->process);
+    ok = ok && (!checks_log || is_quiet(peer));
     if (peer->port_holder >= 0)
         close(peer->port_holder);
     char command[sizeof peer->folder + 16];
     snprintf(command, sizeof command, "rm -r '%s'", peer->folder);
     return system(command) == 0 && ok;
+}
+
+bool peer_stop(struct peer *peer)
+{
+    return stop(peer, false);
+}
+
+bool peer_stop_quiet(struct peer *peer)
+{
+    return stop(peer, true);
 }
 
 const char *peer_url(const struct peer *peer, const char *scheme, const char *user, char *out, size_t cap)

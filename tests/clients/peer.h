@@ -15,6 +15,9 @@ struct peer {
     char folder[64];
     char config[128];
     char log[128];
+    const char *expected[8]; /* parts of the warnings that the test expects */
+    size_t expected_count;
+    bool was_killed; /* A start may then have to rebuild the index of a stream, and warns of that. */
 };
 
 /* Writes the configuration (NULL: none) and starts the server on a free port of 127.0.0.1; true once it
@@ -29,6 +32,13 @@ void peer_kill(struct peer *peer);
 
 /* SIGINT; true when it exited with 0. Removes the folder. */
 bool peer_stop(struct peer *peer);
+
+/* The test expects warnings or errors that contain this text, which must stay valid. Call it after
+ * peer_start. */
+void peer_expect(struct peer *peer, const char *text);
+
+/* Is peer_stop, but also returns false if midge has logged a warning or an error that is not expected. */
+bool peer_stop_quiet(struct peer *peer);
 
 /* Sends a signal. */
 void peer_signal(struct peer *peer, int number);

@@ -2,6 +2,7 @@
 //
 // SERVER_UNDER_TEST names the server program, CERTS the folder of tests/certs.sh, LOOPS the loops midge is asked for.
 // The clients are those that tests/prepare.sh put under build/npm. The last line is "N passed, N failed".
+// A test also fails on a warning in midge's log that it does not expect (warnings.mjs).
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { randomInt, webcrypto } from 'node:crypto';
@@ -12,6 +13,7 @@ import { createRequire } from 'node:module';
 import { createConnection, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
+import { takeUnexpected, watchLog } from './warnings.mjs';
 
 // The object store's client needs this global, which Node.js 18 of Debian 12 lacks.
 globalThis.crypto ??= webcrypto;
@@ -109,8 +111,10 @@ export class Peer {
             env.MIDGE_LOOPS = process.env.LOOPS;
         this.output = '';
         const args = ['-a', '127.0.0.1', '-p', `${this.port}`, '-D', '-c', this.config, ...this.flags ?? []];
+        const wasKilled = this.child?.signalCode === 'SIGKILL';
         this.child = spawn(resolve(this.program), args, { env, stdio: ['ignore', 'ignore', 'pipe'] });
         Peer.alive.add(this.child);
+        watchLog(this.child.stderr, wasKilled);
         this.child.stderr.on('data', (bytes) => (this.output += bytes));
         this.ended = once(this.child, 'close').then(([code]) => code);
         for (const until = Date.now() + WAIT_MS; !(await accepts(this.port)); await sleep(10))
@@ -216,14 +220,11 @@ export async function runAll(tests, ms = TEST_MS) {
     let passed = 0;
     let failed = 0;
     for (const [name, test] of Object.entries(tests)) {
-        try {
-            await run(test, ms);
-            passed++;
-            console.log(`PASS ${name}`);
-        } catch (error) {
-            failed++;
-            console.log(`FAIL ${name}\n${error.stack}`);
-        }
+        const faults = await run(test, ms).then(() => [], (error) => [error.stack ?? `${error}`]);
+        faults.push(...takeUnexpected(name).slice(0, 100).map((line) => `unexpected in the log: ${line}`));
+        passed += faults.length === 0;
+        failed += faults.length > 0;
+        console.log([`${faults.length === 0 ? 'PASS' : 'FAIL'} ${name}`, ...faults].join('\n'));
         Peer.killAll();
     }
     console.log(`${passed} passed, ${failed} failed`);

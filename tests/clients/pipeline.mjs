@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { until, withCluster } from './cluster.mjs';
 import { Admin, dead, headersOf } from './keys_admin.mjs';
 import { Peer, rejects, runAll } from './peer.mjs';
+import { expectWarnings, PLAINTEXT } from './warnings.mjs';
 
 const ordered = { 'midge.order_by': 'token:2' };
 
@@ -372,6 +373,20 @@ const walkInCluster = (steps) => withCluster([], async (peers) => {
     const a = await Admin.connect(peers[0], 3);
     await walk(a, steps, (stream, name) => a.changeLeader(stream, name));
     await a.nc.close();
+});
+
+expectWarnings({
+    '*': [PLAINTEXT],
+    'on one server that restarts': [/has a setting that cannot work/, /its dead letter to 'later/, /an update has removed midge\./,
+        /^Problem (copy_stopped|dead_letters_failing|key_stopped|stream_full):/],
+    'daily use on three servers whose leaders change': [/has a setting that cannot work/, /its dead letter to 'later/,
+        /^Problem (dead_letters_failing|key_stopped):/],
+    'obstacles on three servers whose leaders change': [/an update has removed midge\./, /has a setting that cannot work/,
+        /^Problem (copy_stopped|key_stopped|stream_full):/],
+    'permissions hold for settings on a stream, for every key, and for a redrive': [/set hardening\.check_targets/,
+        /has a setting that cannot work/],
+    'a full account moves its jobs to the dead-letter stream': [/resource limits exceeded for account/, /its dead letter to 'dead/,
+        /^Problem (account_near_limit|dead_letters_failing):/],
 });
 
 await runAll({

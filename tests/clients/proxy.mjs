@@ -8,6 +8,7 @@ import { connect } from 'node:net';
 import { createServer } from 'node:tls';
 import { once } from 'node:events';
 import { certs, Peer, runAll, sleep, WAIT_MS, within } from './peer.mjs';
+import { expectWarnings } from './warnings.mjs';
 
 const pem = (name) => readFileSync(`${certs}/${name}.pem`);
 
@@ -59,6 +60,10 @@ async function through(hubTls, remoteTls) {
     await hub.close();
     proxy.close();
 }
+
+expectWarnings({
+    'a proxy that is not trusted is not used': [/proxy TLS handshake failed/],
+});
 
 runAll({
     'a hub without TLS behind an https proxy': () => through('', ''),

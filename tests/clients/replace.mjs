@@ -10,6 +10,7 @@
 import assert from 'node:assert/strict';
 import { isWhole, loseNothing, until, withCluster } from './cluster.mjs';
 import { isMidge, runAll, skip, sleep } from './peer.mjs';
+import { expectWarnings } from './warnings.mjs';
 
 const go = process.env.NATS_SERVER ?? skip('NATS_SERVER names no Go server');
 
@@ -61,6 +62,11 @@ const moves = (first, ...later) => () =>
         }));
 
 const { SERVER_UNDER_TEST: midge, EARLIER_RELEASE: earlier } = process.env;
+
+expectWarnings({
+    '*': [/is a Go server or an earlier midge/],
+});
+
 await runAll({
     'a loaded cluster moves from the Go server to midge and back': moves(go, midge, go),
     ...(earlier ? { 'a loaded cluster of an earlier release is upgraded, and moves to the Go server': moves(earlier, midge, go) } : {}),

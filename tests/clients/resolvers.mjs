@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePort, isMidge, nats, next, Peer, runAll, skip, sleep, WAIT_MS, within } from './peer.mjs';
 import { FREE, keyPair, LIMITS, now, sign } from './tokens.mjs';
+import { expectWarnings, LOGIN_REFUSED } from './warnings.mjs';
 
 const PONG = 'PONG';
 const VIOLATION = "-ERR 'Authorization Violation'";
@@ -294,6 +295,15 @@ await probe.close();
 process.on('exit', () => rmSync(folder, { recursive: true }));
 if (!onMidge)
     skip('most of this differs from the Go server on purpose');
+
+expectWarnings({
+    anOverloadedAccountServerIsNoVerdictOnTheUser: [/Account fetch failed/, LOGIN_REFUSED],
+    anExpiredAccountIsFetchedAgain: [LOGIN_REFUSED],
+    noClientSeesItsAccountBeforeItsExporters: [/Account fetch failed/],
+    aCacheLearnsWhatItMissed: [LOGIN_REFUSED, /Account fetch failed/],
+    aDeletedAccountStaysDeletedUntilItIsPushed: [/Account fetch failed/, LOGIN_REFUSED],
+    aLoginFetchesAgainWhatAnImportHasMissed: [/Account fetch failed/],
+});
 
 await runAll({
     loginsShareOneFetchAndAccountsAreFetchedSideBySide, anOverloadedAccountServerIsNoVerdictOnTheUser,

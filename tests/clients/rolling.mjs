@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { until } from './cluster.mjs';
 import { freePort, load, nats, Peer, runAll, sleep } from './peer.mjs';
 import { claimsOf, FREE, keyPair, LIMITS, sign } from './tokens.mjs';
+import { expectWarnings, LOGIN_REFUSED } from './warnings.mjs';
 
 const { createUser } = load('@nats-io/nkeys');
 const { jetstream, jetstreamManager } = load('@nats-io/jetstream');
@@ -128,6 +129,12 @@ async function rollingRestart(programs) {
 }
 
 const go = process.env.NATS_SERVER;
+
+expectWarnings({
+    '*': [LOGIN_REFUSED],
+    besideTheGoServer: [/is a Go server or an earlier midge/],
+});
+
 await runAll({
     threeOfAKind: () => rollingRestart([]),
     ...(go && existsSync(go) ? { besideTheGoServer: () => rollingRestart([undefined, go, undefined]) } : {}),

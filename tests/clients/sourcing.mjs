@@ -3,6 +3,7 @@
 // covers: JS-203 JS-204 JS-205 JS-207 JS-209 JS-210 JS-211 JS-212 JS-213 JS-214 JS-215 JS-217 JS-219 JA-99 JA-150 JA-221
 import assert from 'node:assert/strict';
 import { load, Peer, runAll, sleep } from './peer.mjs';
+import { expectWarnings, PLAINTEXT, PLAIN_ERASE } from './warnings.mjs';
 
 const { headers } = load('@nats-io/transport-node');
 const { jetstream, jetstreamManager } = load('@nats-io/jetstream');
@@ -234,5 +235,13 @@ const tests = {
         return peer;
     },
 };
+
+expectWarnings({
+    '*': [PLAINTEXT],
+    'a mirror is its origin, with its sequences, times and gaps': [PLAIN_ERASE],
+    'an origin that comes later, and one that is made anew': [/cannot create a consumer for its source 'O'/,
+        /was recreated, resetting source state/, /^Problem copy_stopped:/],
+    'a stream that is full takes the rest when there is room': [/^Problem (copy_stopped|stream_full):/],
+});
 
 await runAll(tests);

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { until } from './cluster.mjs';
 import { freePort, Peer, runAll, skip } from './peer.mjs';
+import { expectWarnings, PLAINTEXT } from './warnings.mjs';
 
 const GO = process.env.NATS_SERVER ?? '';
 if (!existsSync(GO))
@@ -76,6 +77,10 @@ async function survey(program) {
         await peer.close();
     return [...paths].filter((path) => !UNCOMPARED.some((pattern) => pattern.test(path)));
 }
+
+expectWarnings({
+    '*': [PLAINTEXT],
+});
 
 await runAll({
     async 'a leader and a follower reply as the Go server does'() {

@@ -119,7 +119,7 @@ static void begin(const char *config)
 
 static void end(void)
 {
-    CU_ASSERT_TRUE(peer_stop(&peer));
+    CU_ASSERT_TRUE(peer_stop_quiet(&peer));
 }
 
 /* ---- connecting ---- */
@@ -456,6 +456,8 @@ static void expect_auth_failure(natsOptions *opts)
 static void user_and_password(void)
 {
     begin("authorization { users: [ { user: u, password: p } ] }\n");
+    peer_expect(&peer, "Plaintext passwords detected");
+    peer_expect(&peer, "authentication error");
     natsConnection *nc = NULL;
     expect_auth_failure(options_for("nats", ""));
     expect_auth_failure(options_for("nats", "u:x"));
@@ -469,6 +471,7 @@ static void user_and_password(void)
 static void token(void)
 {
     begin("authorization { token: \"$2a$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW\" }\n");
+    peer_expect(&peer, "authentication error");
     natsConnection *nc = NULL;
     natsOptions *opts = options_for("nats", "");
     OK(natsOptions_SetToken(opts, "wrong"));
@@ -494,6 +497,7 @@ static void nkey(void)
     static const char public[] = "UDVEU3DD4KOFECV66VIHWEZOYX4ZKR3WV27L464SIIPOU2IUI3JCYSJF";
     begin(
         "authorization { users: [ { nkey: UDVEU3DD4KOFECV66VIHWEZOYX4ZKR3WV27L464SIIPOU2IUI3JCYSJF } ] }\n");
+    peer_expect(&peer, "authentication error");
     natsConnection *nc = NULL;
     natsOptions *opts = options_for("nats", "");
     OK(natsOptions_SetNKey(opts, public, sign_nonce, wrong));
@@ -509,6 +513,9 @@ static void permissions(void)
 {
     begin("authorization { users: [ { user: u, password: p, permissions: {\n"
           "  publish: [ \"ok\", \"_INBOX.>\" ], subscribe: { deny: \"no.*\" } } } ] }\n");
+    peer_expect(&peer, "Plaintext passwords detected");
+    peer_expect(&peer, " Violation - Subject ");
+    peer_expect(&peer, " permissions refuse ");
     natsConnection *nc = NULL;
     OK(connect_with(&nc, options_for("nats", "u:p")));
     OK(natsConnection_PublishString(nc, "forbidden", "x"));
@@ -530,6 +537,7 @@ static void accounts(void)
 {
     begin("accounts { A { users: [ { user: a, password: a } ] }, B { users: [ { user: b, password: b } ] } "
           "}\n");
+    peer_expect(&peer, "Plaintext passwords detected");
     natsConnection *a = NULL, *b = NULL;
     OK(connect_with(&a, options_for("nats", "a:a")));
     OK(connect_with(&b, options_for("nats", "b:b")));
@@ -580,6 +588,7 @@ static void exchange(natsConnection *nc)
 static void tls(void)
 {
     begin(tls_config(""));
+    peer_expect(&peer, "TLS handshake error");
     natsConnection *nc = NULL;
     OK(connect_with(&nc, tls_options("ca.pem")));
     exchange(nc);
@@ -592,6 +601,7 @@ static void tls(void)
 static void tls_with_client_certificate(void)
 {
     begin(tls_config(", verify: true"));
+    peer_expect(&peer, "TLS handshake error");
     char cert[300], key[300];
     natsConnection *nc = NULL;
     natsOptions *opts = tls_options("ca.pem");

@@ -40,7 +40,7 @@ static void end(struct world *w)
 {
     jsCtx_Destroy(w->js);
     natsConnection_Destroy(w->nc);
-    CU_ASSERT_TRUE(peer_stop(&w->peer));
+    CU_ASSERT_TRUE(peer_stop_quiet(&w->peer));
 }
 
 static void add_stream(struct world *w, jsRetentionPolicy retention)

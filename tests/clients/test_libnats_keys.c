@@ -35,6 +35,8 @@ static void start_servers(struct world *w)
                      "[\"nats://127.0.0.1:%u\", \"nats://127.0.0.1:%u\", \"nats://127.0.0.1:%u\"] }\n",
                      i, routes[i], routes[0], routes[1], routes[2]);
         CU_ASSERT_TRUE_FATAL(peer_start(&w->peers[i], config));
+        peer_expect(&w->peers[i], "Error trying to connect to route");
+        peer_expect(&w->peers[i], "Waiting for routing to be established");
     }
     for (int i = 0; i < SERVERS; i++)
         close(holders[i]);
@@ -79,7 +81,7 @@ static void end(struct world *w)
     jsCtx_Destroy(w->js);
     natsConnection_Destroy(w->nc);
     for (int i = 0; i < w->count; i++)
-        CU_ASSERT_TRUE(peer_stop(&w->peers[i]));
+        CU_ASSERT_TRUE(peer_stop_quiet(&w->peers[i]));
 }
 
 /* All messages of one key come before those of the next, so only ordering by key lets the keys take turns. */

@@ -44,7 +44,10 @@ static bool start(bool tls)
              "server_name: paho\njetstream: enabled\nmqtt { listen: \"127.0.0.1:-1\", %s }\n"
              "websocket { listen: \"127.0.0.1:-1\", %s }\n",
              block, tls ? block : "no_tls: true");
-    return peer_start(&peer, config);
+    bool started = peer_start(&peer, config);
+    if (!tls)
+        peer_expect(&peer, "Websocket not configured with TLS");
+    return started;
 }
 
 /* ---- a client of either version ---- */
@@ -178,7 +181,7 @@ static void everywhere(bool tls)
         snprintf(uri, sizeof uri, "%s://127.0.0.1:%d/mqtt", tls ? "wss" : "ws", websocket);
         talk(uri, version);
     }
-    CU_ASSERT(peer_stop(&peer));
+    CU_ASSERT(peer_stop_quiet(&peer));
 }
 
 static void test_plain(void)

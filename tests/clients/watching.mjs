@@ -8,6 +8,7 @@ import { closeSync, openSync, rmSync } from 'node:fs';
 import { createConnection } from 'node:net';
 import { once } from 'node:events';
 import { freePort, next, Peer, runAll, sleep, WAIT_MS } from './peer.mjs';
+import { expectWarnings, PLAINTEXT } from './warnings.mjs';
 
 async function accepts(port) {
     for (const until = Date.now() + WAIT_MS; ; await sleep(20)) {
@@ -246,6 +247,12 @@ async function leafNodesAreConnections() {
     await leaf.close();
     await hub.close();
 }
+
+expectWarnings({
+    '*': [PLAINTEXT],
+    eachServerOfAClusterSpeaksForItself: [/Healthcheck failed/],
+    monitoringIsThereBeforeStreamsAreRead: [/checksums do not match/, /^Problem stream_(offline|failed):/],
+});
 
 await runAll({
     aClusterNeedsALeader,

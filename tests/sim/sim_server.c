@@ -8,6 +8,7 @@
 #include "server/wiring/settings.h"
 #include "sim/sim_server_private.h"
 #include "sim/sim_bucket.h"
+#include "sim/sim_warnings.h"
 #include "sim/sim_world.h"
 #include "store/files.h"
 
@@ -84,6 +85,29 @@ bool sim_config_is_good(const char *config)
 
 /* ---- one life of a server ---- */
 
+void sim_expect_warnings(struct sim_server *s, const char *const *texts)
+{
+    s->deployment->expected_warnings = texts;
+}
+
+const char *sim_unexpected_warning(const struct sim_server *s)
+{
+    return s->deployment->unexpected_warning[0] != '\0' ? s->deployment->unexpected_warning : NULL;
+}
+
+static void check_warning(const struct sim_server *s, slice text)
+{
+    struct deployment *t = s->deployment;
+    if (t->expected_warnings == NULL || t->unexpected_warning[0] != '\0')
+        return;
+    for (const char *const *e = t->expected_warnings; *e != NULL; e++) {
+        if (memmem(slice_ptr(text), text.len, *e, strlen(*e)) != NULL)
+            return;
+    }
+    snprintf(t->unexpected_warning, sizeof t->unexpected_warning, "server %u warns at %.3f s: %.*s",
+             s->number + 1, (double)sched_now(t->sched) / 1e9, LOG_SLICE(text));
+}
+
 static void take_log(void *ctx, enum log_level level, int64_t wall_ns, slice text)
 {
     const struct sim_server *s = ctx;
@@ -91,6 +115,8 @@ static void take_log(void *ctx, enum log_level level, int64_t wall_ns, slice tex
     if (s->deployment->log != NULL)
         fprintf(s->deployment->log, "%11.6f %u %.*s\n", (double)sched_now(s->deployment->sched) / 1e9,
                 s->number + 1, LOG_SLICE(text));
+    if (level == LOG_WRN || level == LOG_ERR)
+        check_warning(s, text);
     if (level == LOG_FTL && s->refusal != NULL)
         snprintf(s->refusal + strlen(s->refusal), SIM_REFUSAL_MAX - strlen(s->refusal), "%.*s\n",
                  LOG_SLICE(text));

@@ -20,7 +20,9 @@ struct deployment {
     unsigned server_count;
     struct sim_client *clients[DEPLOYMENT_CLIENTS];
     unsigned client_count;
-    FILE *log; /* NULL: no log */
+    FILE *log;                            /* NULL: no log */
+    const char *const *expected_warnings; /* NULL: the logs are not watched */
+    char unexpected_warning[400];
     struct sim_bucket *bucket;
 };
 

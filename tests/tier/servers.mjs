@@ -10,6 +10,9 @@ import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { until } from '../clients/cluster.mjs';
 import { freePort, Peer, skip } from '../clients/peer.mjs';
+import { expectWarnings } from '../clients/warnings.mjs';
+
+expectWarnings({ '*': [/./] }); // These tests break buckets and servers in many ways, and do not judge the log.
 
 export const MB = 1 << 20;
 export const ACCESS_KEY = 'GK0123456789abcdef01234567';

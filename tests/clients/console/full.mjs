@@ -16,6 +16,7 @@ import { accountToken, FREE, keyPair, LIMITS, now, sign } from '../tokens.mjs';
 import { deletions, JOBS } from './jobs.mjs';
 import { Site, startConsole } from './site.mjs';
 import { shell, soon, withUser } from './user.mjs';
+import { expectWarnings, LOGIN_REFUSED, PLAINTEXT, PLAIN_ERASE, PLAIN_WEBSOCKET, VIOLATION } from '../warnings.mjs';
 
 const { createUser } = load('@nats-io/nkeys');
 const ADMIN = { env: { NATS_USER: 'admin', NATS_PASSWORD: 's3cret' }, nats: { user: 'admin', pass: 's3cret' }, mqtt: { username: 'admin', password: 's3cret' } };
@@ -370,5 +371,14 @@ async function sizes(user) {
 }
 
 const only = new RegExp(process.env.ONLY ?? '');
+
+expectWarnings({
+    '*': [PLAINTEXT, PLAIN_WEBSOCKET, /^Problem key_stopped:/],
+    passwordsAndPermissions: [/set hardening\.check_targets/, LOGIN_REFUSED, PLAIN_ERASE, VIOLATION],
+    operatorMode: [PLAIN_ERASE, VIOLATION],
+    rollingRestart: [PLAIN_ERASE],
+    oidc: [/set hardening\.check_targets/, VIOLATION],
+});
+
 await runAll(Object.fromEntries([passwordsAndPermissions, operatorMode, rollingRestart, tlsProxyAndDashboard, oidc, sizes].filter((test) => only.test(test.name))
     .map((test) => [test.name, withUser(test, ['--ignore-certificate-errors'])])), 1200000);

@@ -10,6 +10,7 @@ import { certs, load, Peer, runAll } from '../peer.mjs';
 import { deletions, JOBS } from './jobs.mjs';
 import { Site, startConsole } from './site.mjs';
 import { shell, withUser } from './user.mjs';
+import { expectWarnings, LOGIN_REFUSED, PLAINTEXT, PLAIN_ERASE } from '../warnings.mjs';
 
 // Prints the settings and the contents of all streams, without what depends on time or chance.
 const STATE = `midge export; for s in $(midge stream ls --all --names | grep -v '^OBJ_\\|MQTT\\|^DEAD'); do
@@ -97,6 +98,13 @@ async function theFlagAdmitsWhomTheClientPortAdmits() {
     assert.match(await answer({}), /Authorization Violation/);
     return peer;
 }
+
+expectWarnings({
+    '*': [PLAINTEXT],
+    theFlagAdmitsWhomTheClientPortAdmits: [LOGIN_REFUSED],
+    jobsAndTheirCommands: [PLAIN_ERASE, /websocket handshake error: origin not allowed: not same origin/,
+        /websocket handshake error: the console's port accepts only a loopback 'Host'/, /^Problem key_stopped:/],
+});
 
 await runAll({
     unsafeListenersAreRefused, theFlagAdmitsWhomTheClientPortAdmits,

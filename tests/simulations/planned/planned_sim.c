@@ -2,6 +2,7 @@
 
 #include "sim/cluster_rig.h"
 #include "sim/events.h"
+#include "sim/sim_warnings.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -300,6 +301,10 @@ static void on_tick(void *ctx)
 
 /* ---- the run ---- */
 
+/* The Go server's own lines about a peer that is away, and about the rig's passwords. */
+static const char *const expected_warnings[] = {"Error trying to connect to route", "Plaintext passwords",
+                                                NULL};
+
 static void play_event(struct event e)
 {
     unsigned count = w->rig.count, stops = event_has(e.kind, EVENT_ENDS_SERVER);
@@ -362,6 +367,7 @@ const char *planned_sim(uint64_t seed, FILE *log)
                    "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"W\",\"ack_policy\":\"explicit\"}}",
                    "\"leader\""))
         violate(&(struct request){.kind = CREATE}, w->rig.reply);
+    sim_expect_warnings(w->rig.servers[0], expected_warnings);
     for (unsigned i = 0; i < EVENTS && w->violation[0] == '\0'; i++) {
         struct event e = event_draw(&w->site, kinds, "S");
         if (e.kind == EVENT_SCALE) { /* to one replica or two, and back */
@@ -370,6 +376,9 @@ const char *planned_sim(uint64_t seed, FILE *log)
         }
         play_event(e);
     }
+    const char *warning = sim_unexpected_warning(w->rig.servers[0]);
+    if (warning != NULL && w->violation[0] == '\0')
+        snprintf(w->violation, sizeof w->violation, "%.*s", (int)sizeof w->violation - 1, warning);
     sim_conn_close(&w->conn);
     rig_close(&w->rig);
     return w->violation[0] != '\0' ? w->violation : NULL;

@@ -2,6 +2,7 @@
  * puts the __wrap_ functions in the place of the server's own. */
 #include "jetstream/node/handover/handover.h"
 #include "sim/cluster_rig.h"
+#include "sim/sim_warnings.h"
 #include "simulations/planned/planned_sim.h"
 #include "unit.h"
 
@@ -44,6 +45,7 @@ static void planted_faults_are_found(void)
 enum { ROUNDS = 400, SERVERS = 3, SENT = ROUNDS * SERVERS };
 
 static struct cluster_rig rig;
+static const char *const no_warnings[] = {NULL};
 
 /* Every server's client sends four kinds of publish in each millisecond. Only the last two kinds differ from
  * one to the next. Returns the number of replies to the requests. */
@@ -88,6 +90,7 @@ static void step_down_under_load(uint64_t seed)
     rig_open(&rig, seed, SERVERS, "");
     CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":3") && rig_lead(&rig, 0));
     rig_run(&rig, 11 * RIG_SECOND);
+    sim_expect_warnings(rig.servers[0], no_warnings);
     for (unsigned s = 1; seed % 2 == 0 && s < SERVERS; s++)
         sim_client_send(sim_client_new(rig.servers[s], true), "SUB s.* 9\r\n");
     CU_ASSERT_EQUAL(publish_through_all(true), SENT);
@@ -102,6 +105,7 @@ static void repeat_and_close(void)
     unsigned long before = stored("\"messages\":");
     (void)publish_through_all(false);
     CU_ASSERT_EQUAL(stored("\"messages\":") - before, 4 * SENT);
+    CU_ASSERT_PTR_NULL(sim_unexpected_warning(rig.servers[0]));
     rig_close(&rig);
 }
 
@@ -127,9 +131,25 @@ static void without_numbers_no_publish_is_lost_and_requests_are_served_once(void
     fault = NO_FAULT;
 }
 
+static void an_unexpected_warning_is_noticed(void)
+{
+    static const char *const expected[] = {"parser ERROR", NULL};
+    struct sim_server *s = sim_server_new(1, 1, "listen: \"10.0.0.1:4222\"\nmax_payload: 1");
+    sim_expect_warnings(s, expected);
+    sim_client_send(sim_client_new(s, true), "nonsense\r\n");
+    sim_server_run(s, RIG_SECOND);
+    CU_ASSERT_PTR_NULL(sim_unexpected_warning(s));
+    sim_client_send(sim_client_new(s, true), "PUB a 2\r\n");
+    sim_server_run(s, RIG_SECOND);
+    const char *warning = sim_unexpected_warning(s);
+    CU_ASSERT(warning != NULL && strstr(warning, "maximum payload exceeded") != NULL);
+    sim_server_free(s);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(every_request_gets_its_reply_once),
     UNIT_TEST(planted_faults_are_found),
+    UNIT_TEST(an_unexpected_warning_is_noticed),
     UNIT_TEST(equal_publishes_are_stored_once_each),
     UNIT_TEST(without_numbers_no_publish_is_lost_and_requests_are_served_once),
 };
