@@ -11,7 +11,7 @@ import { promisify } from 'node:util';
 import { until } from './cluster.mjs';
 import { addConsumer, addStream, closeCluster, startMonitored } from './monitored.mjs';
 import { freePort, load, nats, runAll, sleep, within } from './peer.mjs';
-import { tolerateNothing } from './warnings.mjs';
+import { takeUnexpected, tolerateNothing } from './warnings.mjs';
 
 const { jetstream } = load('@nats-io/jetstream');
 const { Kvm } = load('@nats-io/kv');
@@ -198,6 +198,8 @@ async function healthyUseIsSilent() {
     await work.end();
     console.log(`  done: ${JSON.stringify(work.done)}\n  failed: ${JSON.stringify(work.failed)}`);
     await Promise.all([one.close(), two.close(), ...devices.map((client) => client.endAsync())]);
+    // The last server to stop really loses its quorum, so the logs count only up to here.
+    assert.deepEqual(takeUnexpected('healthyUseIsSilent'), []);
     return closeCluster(peers);
 }
 

@@ -71,7 +71,7 @@ export function watchLog(stream, wasKilled) {
     });
 }
 
-// Returns the lines since the last call that the test does not expect.
+// Returns the lines since the last call that the test does not expect. Later lines of servers that already run are not judged.
 export function takeUnexpected(test) {
     const patterns = [...PEER_AWAY, ...expected.get('*') ?? [], ...expected.get(test) ?? []];
     const others = warnings.filter(({ server, message }) => server.isMidge && !patterns.some((p) => p.test(message)));
