@@ -16,6 +16,7 @@
 #define REMOTE_QUEUEING    (SEC / 2) /* what one window may add to a round trip */
 #define LONGEST_PATH       (2 * SEC) /* A longer round trip includes a queue, or its reply is not permitted. */
 #define LONGEST_QUEUE      (5 * SEC) /* No window grows beyond this round trip, which many copies share. */
+#define CROWDED_MAX        (2 * SEC) /* From this round trip on, the other traffic may be other copies. */
 /* A request that a probe follows must leave in a write of its own. In one compressed block or TLS record with
  * the messages, it would arrive with the probe. */
 #define HEAD_START (10 * MS)
@@ -125,11 +126,13 @@ void begin_flow_control(struct consumer *c)
 static void resize_window(struct consumer *c, int64_t own, int64_t took, unsigned doublings)
 {
     int64_t window = c->flow.window;
-    if (own > REMOTE_QUEUEING && window / 2 >= REMOTE_WINDOW_MIN)
+    /* Beside the queue of other traffic, a copy needs as large a one for an equal share of the link. */
+    bool is_crowded_out = took - own > REMOTE_QUEUEING && took < CROWDED_MAX;
+    int64_t allowed = is_crowded_out ? 2 * REMOTE_QUEUEING : REMOTE_QUEUEING;
+    if (own > allowed && window / 2 >= REMOTE_WINDOW_MIN)
         window /= 2;
     /* Further doublings keep a margin, because many copies may take them at once. */
-    for (unsigned i = 0; i < doublings && took < LONGEST_QUEUE && own < REMOTE_QUEUEING / (i == 0 ? 2 : 4);
-         i++) {
+    for (unsigned i = 0; i < doublings && took < LONGEST_QUEUE && own < allowed / (i == 0 ? 2 : 4); i++) {
         window *= 2;
         own *= 2;
     }

@@ -48,6 +48,27 @@ static void a_source_keeps_up_beside_an_upload(void)
     }
 }
 
+static int64_t last_chunk(void)
+{
+    struct json *info = sim_conn_api(&conns[AT_HUB], "STREAM.INFO.FILES", "");
+    int64_t last = json_int_at(info, "state.last_seq");
+    json_free(info);
+    return last;
+}
+
+static void a_backlog_gets_its_share_beside_an_upload(void)
+{
+    open_link(60 * MS, 250000, "");
+    create(AT_HUB, "FILES", "'subjects':['chunk'],'max_msgs':4");
+    publish(&conns[AT_SITE], "reading", "", 8000, READING);
+    create(AT_HUB, "ALL", "'sources':[" FROM_SITE("R") "]");
+    read_beside_upload(30, 2);
+    int64_t copied = messages_in(AT_HUB, "ALL"), chunks = last_chunk();
+    printf("%lld readings beside %lld chunks\n", (long long)copied, (long long)chunks);
+    CU_ASSERT(copied > 5000 && chunks > 15);
+    close_world();
+}
+
 static void a_small_window_opens_quickly_beside_an_upload(void)
 {
     open_link(60 * MS, 250000, "");
@@ -233,6 +254,7 @@ static void the_consumers_of_sources_end_with_their_server(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(the_consumers_of_sources_end_with_their_server),
     UNIT_TEST(a_source_keeps_up_beside_an_upload),
+    UNIT_TEST(a_backlog_gets_its_share_beside_an_upload),
     UNIT_TEST(a_small_window_opens_quickly_beside_an_upload),
     UNIT_TEST(a_window_grows_on_a_long_path),
     UNIT_TEST(a_backlog_leaves_a_narrow_link_usable),
