@@ -231,9 +231,9 @@ const struct codec_json_strings *meta_homes_of_ephemeral(const struct asset_stre
     if (a == NULL || s->stopped != NULL || c->stopped != NULL || a->config.durable_name.len > 0 ||
         !asset_group_has(&a->group, peer) || group_target(&a->group)->count != 1)
         return NULL;
-    return a->group.has_desired        ? &a->group.desired.peers
-           : s->now->group.has_desired ? NULL
-                                       : &s->now->group.peers;
+    return !s->now->group.has_desired ? &s->now->group.peers
+           : a->group.has_desired     ? &a->group.desired.peers
+                                      : NULL;
 }
 
 static bool move_ephemeral(struct meta_lead *l, struct consumer_assignment a,
@@ -268,6 +268,13 @@ static size_t count_moving(const struct meta_lead *l, slice peer)
     return count;
 }
 
+/* A server that has begun to stop since it was chosen would never take the lead. */
+static bool target_is_leaving(const struct meta_lead *l, const struct asset_group *g)
+{
+    const struct placement_member *m = placement_member(&l->placement_view, g->desired.peers.items[0]);
+    return m != NULL && !js_peer_takes_handovers(m->peer);
+}
+
 /* Each move needs a Raft group for a while. Too many at once would all be unfinished when the server stops.
  */
 bool meta_lead_move_ephemerals(struct meta_lead *l, slice peer, int64_t now, struct js_failure *f)
@@ -279,11 +286,12 @@ bool meta_lead_move_ephemerals(struct meta_lead *l, slice peer, int64_t now, str
         for (size_t i = 0; i < w.stream->consumers.count && moving < MOVING_MAX; i++) {
             const struct asset_consumer *c = w.stream->consumers.items[i].value;
             const struct codec_json_strings *homes = meta_homes_of_ephemeral(w.stream, c, peer);
-            if (homes == NULL || c->now->group.has_desired)
+            bool was_moving = homes != NULL && c->now->group.has_desired;
+            if (homes == NULL || (was_moving && !target_is_leaving(l, &c->now->group)))
                 continue;
             if (!move_ephemeral(l, *c->now, homes, now, f))
                 return false;
-            moving += c->now->group.has_desired;
+            moving += !was_moving && c->now->group.has_desired;
         }
     }
     return true;

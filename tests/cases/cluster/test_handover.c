@@ -292,9 +292,9 @@ static void an_update_that_meets_a_step_down_gets_one_reply(void)
                            "$JS.API.STREAM.LEADER.STEPDOWN.S");
 }
 
-static void watchers_move_although_the_meta_leader_stops_too(void)
+static void stop_two_servers_with_watchers(uint64_t seed)
 {
-    rig_open(&rig, 1, 5, "");
+    rig_open(&rig, seed, 5, "");
     CU_ASSERT_FATAL(rig_create(&rig, 0, "\"num_replicas\":5") && rig_lead_meta(&rig, 0));
     struct sim_client *c = watch(20);
     for (unsigned i = 1; i < rig.count; i++) /* Server 2 hears early that the meta leader leaves. */
@@ -311,6 +311,13 @@ static void watchers_move_although_the_meta_leader_stops_too(void)
     rig_run(&rig, 300 * RIG_MS);
     CU_ASSERT_EQUAL(sim_client_count(c, "message-1-"), 20);
     rig_close(&rig);
+}
+
+/* With some seeds, the meta leader moves a watcher to itself just before it begins to stop. */
+static void watchers_move_although_the_meta_leader_stops_too(void)
+{
+    for (uint64_t seed = 1; seed <= 6; seed++)
+        stop_two_servers_with_watchers(seed);
 }
 
 static void a_purge_waits_for_the_first_leader_of_a_scale_up(void)
