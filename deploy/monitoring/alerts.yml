@@ -404,4 +404,4 @@ groups:
         labels: {severity: warning, problem: consumer_unread}
         annotations:
           summary: "Consumer {{ $labels.stream_name }} > {{ or $labels.consumer_name `(and more)` }} has messages that no client reads."
-          description: "Start its workers, or pause or delete it."
+          description: "Start its workers, or bring back the mirror or source that it feeds. Pause or delete it only if nobody needs its messages."

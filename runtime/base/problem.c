@@ -602,7 +602,8 @@ const struct problem_row problem_table[PROBLEMS] = {
             .delay = 20,
             .one = "is offline",
             .several = "are offline",
-            .condition = "None of the consumer's servers is online, or its server cannot run it.",
+            .condition =
+                "None of a durable consumer's servers is online, or its server cannot run the consumer.",
             .advice = "Start one of its servers, or create the consumer again.",
             .page = "clustering.md#failures",
             .alert = "MidgeConsumerOffline",
@@ -719,7 +720,8 @@ const struct problem_row problem_table[PROBLEMS] = {
             .several = "have messages that no client reads",
             .condition = "Messages wait in a durable consumer, and no client has used it for a minute, nor "
                          "within `ack_wait` if it has unacknowledged messages.",
-            .advice = "Start its workers, or pause or delete it.",
+            .advice = "Start its workers, or bring back the mirror or source that it feeds. Pause or delete "
+                      "it only if nobody needs its messages.",
             .alert = "MidgeConsumerUnread",
             .alert_minutes = 15,
         },

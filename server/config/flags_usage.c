@@ -17,7 +17,6 @@ const char flags_usage[] =
     "    -ms,--https_port <port>          Use port for https monitoring\n"
     "    -c, --config <file>              Configuration file\n"
     "    -t                               Test configuration and exit\n"
-    "        --advice                     Like -t, and list what else can be hardened\n"
     "    -sl,--signal <signal>[=<pid>]    Send signal to nats-server process (ldm, stop, quit, term, reopen, "
     "reload)\n"
     "                                     <pid> can be either a PID (e.g. 1) or the path to a PID file (e.g. "

@@ -52,7 +52,7 @@ void tools_print_usage(void)
     for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++)
         printf("    %-32.*s %.*s\n", (int)strcspn(commands[i].names, " "), commands[i].names,
                (int)strcspn(commands[i].summary, ".\n"), commands[i].summary);
-    putchar('\n');
+    puts("\nmidge --advice is like -t, and also lists what else can be hardened.\n");
 }
 
 /* Returns an option without its dashes and its value, or an empty slice for any other argument. */

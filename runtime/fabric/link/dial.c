@@ -91,11 +91,15 @@ static void tell_error(const struct dial *d, const char *why)
     const struct fabric_url *u = dial_url(d);
     const struct dial_kind *k = d->kind;
     enum log_level level = dial_reports(d) ? LOG_ERR : LOG_DBG;
+    enum { NUMBERED_ERRORS = 5 };
+    char server[320] = "";
     if (k->names_server)
-        log_at(k->log, level, "%s \"%.*s:%u\" (attempt %u): %s", k->error, LOG_SLICE(u->host), u->port,
-               d->attempts, why);
+        snprintf(server, sizeof server, " \"%.*s:%u\"", LOG_SLICE(u->host), u->port);
+    /* By default every attempt to reconnect is reported. Without their numbers, the log counts equal ones. */
+    if (level == LOG_ERR && d->again && d->attempts > NUMBERED_ERRORS)
+        log_limited(k->log, level, "%s%s: %s", k->error, server, why);
     else
-        log_at(k->log, level, "%s (attempt %u): %s", k->error, d->attempts, why);
+        log_at(k->log, level, "%s%s (attempt %u): %s", k->error, server, d->attempts, why);
 }
 
 static void tell_attempt(const struct dial *d)

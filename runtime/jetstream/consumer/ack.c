@@ -88,6 +88,7 @@ static void progress(struct consumer *c, uint64_t seq, int64_t now)
         return;
     const struct consumer_entry waits = {CONSUMER_ENTRY_DELIVERED, e->a, seq, 1, stamp_of(c, now)};
     bool was_delayed = e->b > waits.ts;
+    c->progress_reports++;
     (void)decide(c, &waits, now);
     if (was_delayed) /* by a NAK, so its timeout comes sooner now */
         expect_ack(c, seq, now);

@@ -179,15 +179,16 @@ struct consumer {
 
     struct flow flow;
     bool bound;
-    bool blocked;           /* a delivery met backpressure, and consumer_resume has not been called */
-    int64_t last_delivery;  /* STORE_TIME_NONE: none yet */
-    int64_t last_ack;       /* STORE_TIME_NONE: none yet */
-    int64_t last_use;       /* time of the last request, delivery or ack */
-    uint64_t replay_until;  /* the original replay rate applies up to this sequence */
-    int64_t replay_ts;      /* timestamp of the previous message, or STORE_TIME_NONE */
-    int64_t replay_at;      /* when that message was delivered */
-    int64_t inactive_after; /* the inactivity timeout with its jitter; 0: none */
-    int64_t rate_tokens;    /* bytes in the rate limit's token bucket at `rate_at` */
+    bool blocked;              /* a delivery met backpressure, and consumer_resume has not been called */
+    int64_t last_delivery;     /* STORE_TIME_NONE: none yet */
+    int64_t last_ack;          /* STORE_TIME_NONE: none yet */
+    uint64_t progress_reports; /* in-progress acks under this leader */
+    int64_t last_use;          /* time of the last request, delivery or ack */
+    uint64_t replay_until;     /* the original replay rate applies up to this sequence */
+    int64_t replay_ts;         /* timestamp of the previous message, or STORE_TIME_NONE */
+    int64_t replay_at;         /* when that message was delivered */
+    int64_t inactive_after;    /* the inactivity timeout with its jitter; 0: none */
+    int64_t rate_tokens;       /* bytes in the rate limit's token bucket at `rate_at` */
     int64_t rate_at;
 
     size_t name_len;

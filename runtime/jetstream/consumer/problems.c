@@ -83,7 +83,7 @@ static void find_late_acks(const struct consumer *c, struct finding about, const
 {
     uint64_t seq = oldest_unacked(c);
     bool is_late = seq != 0 && has_failed_attempts(c, seq);
-    about.stamp = (uint64_t)c->last_ack;
+    about.stamp = (uint64_t)c->last_ack + c->progress_reports;
     if (order_is_full(c) &&
         (is_late || state_of(c)->held > 0 || longest_ack_wait(c) <= PROBLEM_STALL_SECONDS * SEC))
         problem_report(sink, PROBLEM_LOOK_AHEAD_FULL, about, "%llu messages wait for their keys",
@@ -106,7 +106,14 @@ void consumer_find_problems(const struct consumer *c, int64_t now, struct findin
     if (state_of(c)->held > 0 && is_ordered(c))
         problem_report(sink, PROBLEM_KEY_STOPPED, about, "dead letters that hold a key: %llu",
                        (unsigned long long)state_of(c)->held);
-    if (is_unread(c, now))
+    /* The operator has not created the consumer of a copy, and a pause stops that copy without an error. */
+    if (c->config.sourcing && (is_unread(c, now) || (consumer_paused(c, now) && has_backlog(c))))
+        problem_report(
+            sink, PROBLEM_CONSUMER_UNREAD, about,
+            "%llu messages wait for a mirror or source, and deleting the consumer can lose them; %s",
+            (unsigned long long)num_pending(c) + seq_queue_count(&c->again),
+            consumer_paused(c, now) ? "resume it" : "that stream is not connected");
+    else if (is_unread(c, now))
         problem_report(sink, PROBLEM_CONSUMER_UNREAD, about, "messages that wait: %llu",
                        (unsigned long long)num_pending(c) + seq_queue_count(&c->again));
     else if (!consumer_paused(c, now))

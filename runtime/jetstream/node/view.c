@@ -303,6 +303,7 @@ const struct js_node_options *js_view_options(const struct js_node *n)
 static bool read_entry(const struct asset_stream *s, size_t entry, struct js_assignment_view *v)
 {
     v->name = (struct js_view_name){.account = s->account, .stream = s->name};
+    v->is_ephemeral = false;
     if (s->now == NULL)
         return false;
     if (entry == 0) {
@@ -317,6 +318,8 @@ static bool read_entry(const struct asset_stream *s, size_t entry, struct js_ass
         return false;
     v->name.consumer = c->name;
     v->stopped = c->stopped;
+    v->is_ephemeral = c->now->config.durable_name.len == 0 &&
+                      consumer_config_replicas(&c->now->config, &s->now->config) == 1;
     v->config = c->now->consumer;
     v->peers = c->now->group.peers;
     v->created = js_time_ns(c->now->created);

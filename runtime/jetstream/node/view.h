@@ -128,6 +128,7 @@ struct js_assignment_view {
     struct codec_json_strings peers; /* Raft IDs, eight characters each */
     int64_t created;                 /* ns of Unix time */
     const char *stopped;             /* why this server cannot run it, or NULL */
+    bool is_ephemeral;               /* a consumer without a durable name, and with one replica */
 };
 
 /* A position in the table; zero is the start. It may be kept across turns. If the table changes meanwhile,

@@ -228,6 +228,9 @@ static void check_assignment(const struct js_node *n, const struct js_assignment
     if (is_here && v->stopped != NULL)
         problem_report(sink, is_stream ? PROBLEM_STREAM_OFFLINE : PROBLEM_CONSUMER_OFFLINE, about, "%s",
                        v->stopped);
+    else if (v->is_ephemeral) /* A client creates it again, and the server that is away is a problem itself.
+                               */
+        return;
     else if (online == 0)
         problem_report(sink, is_stream ? PROBLEM_STREAM_OFFLINE : PROBLEM_CONSUMER_OFFLINE, about,
                        "none of its servers is online");

@@ -123,7 +123,7 @@ static size_t check_consumers(const struct hosted_stream *h, struct finding abou
         consumer_find_problems(c->engine, now, about, sink);
     }
     for (const struct consumer_replica *r = h->consumers.replicas; r != NULL; r = r->next, count++) {
-        if (r->state != CONSUMER_REPLICA_JOINED)
+        if (r->state != CONSUMER_REPLICA_JOINED || consumer_replica_is_moving_ephemeral(r))
             continue;
         const char *why = consumer_replica_health_error(r, text);
         bool has_leader = !consumer_replica_is_follower(r) || js_group_is_led_elsewhere(r->member.group);

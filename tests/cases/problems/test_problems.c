@@ -7,6 +7,7 @@
 #include "sim/rig_consumers.h"
 #include "sim/sim_bucket.h"
 #include "sim/sim_bytes.h"
+#include "sim/sim_conn.h"
 #include "sim/sim_disk.h"
 #include "unit.h"
 
@@ -764,6 +765,57 @@ static void a_rolling_restart_is_only_about_the_server_that_is_away(void)
     end();
 }
 
+/* The server exits while its consumers are moving away. */
+static void ephemeral_consumers_of_an_absent_server_are_no_problem(void)
+{
+    begin(3);
+    NEED(create("\"num_replicas\":3"));
+    for (unsigned i = 0; i < 12; i++)
+        api("CONSUMER.CREATE.S", "{\"stream_name\":\"S\",\"config\":{\"mem_storage\":true,\"num_replicas\":1,"
+                                 "\"inactive_threshold\":900000000000}}");
+    server_end(sim_server_core(rig.servers[2]));
+    rig_run(&rig, 10 * RIG_MS);
+    sim_server_end(rig.servers[2], SIM_END_STOP);
+    wait_seconds(90);
+    CU_ASSERT_EQUAL(count_lines("Problem "), count_lines("Problem server_offline"));
+    CU_ASSERT(health_has(0, "", PASSES) && health_has(1, "", PASSES));
+    CU_ASSERT(count_lines("Error trying to connect to route") < 60);
+    rig_start(&rig, 2);
+    end();
+}
+
+static void a_second_attempt_with_progress_is_no_problem(void)
+{
+    begin(1);
+    NEED(create("\"storage\":\"file\"") && rig_publish(&rig, 0, 1, 2, 1, 20));
+    add_consumer(EXPLICIT ",\"max_ack_pending\":1,\"ack_wait\":10000000000");
+    for (unsigned attempt = 0; attempt < 2; attempt++) {
+        wait_seconds(11);
+        NEED(rig_expect(&rig, 0, "$JS.API.CONSUMER.MSG.NEXT.S.c", "", "message-1-"));
+    }
+    for (unsigned i = 0; i < 18; i++) {
+        wait_seconds(3);
+        NEED(rig_expect(&rig, 0, "$JS.ACK.S.c.2.1.2.1.1", "+WPI", "MSG"));
+    }
+    CU_ASSERT_EQUAL(count_lines("Problem "), 0);
+    end();
+}
+
+static void the_paused_consumer_of_a_source_is_explained(void)
+{
+    char name[64];
+    begin(1);
+    NEED(create("\"retention\":\"interest\""));
+    api("STREAM.CREATE.ALL", "{\"name\":\"ALL\",\"sources\":[{\"name\":\"S\"}]}");
+    NEED(rig_await(&rig, 0, "$JS.API.CONSUMER.NAMES.S", "", "JS_SRC_"));
+    NEED(sscanf(strstr(rig.reply, "JS_SRC_"), "%63[^\"]", name) == 1);
+    NEED(rig_expect(&rig, 0, text_of("$JS.API.CONSUMER.PAUSE.S.%s", name),
+                    "{\"pause_until\":\"2100-01-01T00:00:00Z\"}", "\"paused\":true"));
+    NEED(rig_publish(&rig, 0, 1, 2, 1, 20));
+    warns(0, PROBLEM_CONSUMER_UNREAD, "2 messages wait for a mirror or source");
+    end();
+}
+
 /* A user sees only the problems of its account. */
 static void other_accounts_stay_hidden(void)
 {
@@ -793,6 +845,9 @@ static const struct unit_test tests[] = {
     UNIT_TEST(every_row_is_raised_and_cleared),
     UNIT_TEST(long_jobs_and_abandoned_consumers_are_no_problem),
     UNIT_TEST(a_rolling_restart_is_only_about_the_server_that_is_away),
+    UNIT_TEST(ephemeral_consumers_of_an_absent_server_are_no_problem),
+    UNIT_TEST(a_second_attempt_with_progress_is_no_problem),
+    UNIT_TEST(the_paused_consumer_of_a_source_is_explained),
     UNIT_TEST(other_accounts_stay_hidden),
 };
 UNIT_MAIN("problems", tests)

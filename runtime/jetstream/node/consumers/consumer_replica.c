@@ -172,10 +172,7 @@ static void configure_receipts(const struct consumer_replica *r)
                    (struct raft_event){.type = RAFT_EV_RECEIPTS, .on = delivers_before_fsync(r)});
 }
 
-/* An ephemeral consumer with one replica has a group only while it leaves a server that stops. If that server
- * has stopped first, the consumer waits for its return, as it would without the move. That is no warning: the
- * table of problems reports the consumer if it takes long. */
-static bool is_moving_ephemeral(const struct consumer_replica *r)
+bool consumer_replica_is_moving_ephemeral(const struct consumer_replica *r)
 {
     return r->config.durable_name.len == 0 &&
            consumer_config_replicas(&r->config, stream_config(r->member.stream->engine)) == 1;
@@ -202,12 +199,12 @@ static void on_note(void *ctx, const struct raft_effect *note)
         consumer_group_state(r->engine, 0, SLICE_EMPTY);
         raft_node_discard(raft_group_node(r->member.group), NULL);
     }
-    if (note->note == RAFT_NOTE_WAITING && !is_moving_ephemeral(r))
+    if (note->note == RAFT_NOTE_WAITING && !consumer_replica_is_moving_ephemeral(r))
         js_group_log_waiting(r->member.node->cluster, r->member.group, r->member.config.account,
                              slice_str(r->member.stream->name), slice_str(r->name));
     if (note->note != RAFT_NOTE_LOST_QUORUM)
         return;
-    log_about(r->member.node->options.log, is_moving_ephemeral(r) ? LOG_INF : LOG_WRN,
+    log_about(r->member.node->options.log, consumer_replica_is_moving_ephemeral(r) ? LOG_INF : LOG_WRN,
               hosted_names(r->member.stream, slice_str(r->name)),
               "JetStream cluster consumer '%.*s > %s > %s' has NO quorum, stalled.",
               LOG_SLICE(r->member.stream->account->name), r->member.stream->name, r->name);

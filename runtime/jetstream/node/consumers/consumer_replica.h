@@ -94,4 +94,9 @@ void consumer_replica_view(const struct consumer_replica *, struct codec_json_wr
 /* Writes the `cluster` object of the consumer's info. */
 void consumer_replica_put(const struct consumer_replica *, struct codec_json_writer *);
 
+/* An ephemeral consumer with one replica has a group only while it leaves a server that stops. If that server
+ * has stopped first, the consumer waits for its return, as it would without the move. Nobody must act on
+ * that. */
+bool consumer_replica_is_moving_ephemeral(const struct consumer_replica *);
+
 #endif
