@@ -223,7 +223,15 @@ static void follow_ack(struct stream *s, uint64_t seq)
 {
     struct consumer_registry *m = &s->consumer_registry;
     slice subject;
-    if (store_subject_at(s->store, seq, &subject) != STORE_OK || is_needed(s, seq, subject, true))
+    struct store_state st;
+    store_state(s->store, &st);
+    /* After a crash, the consumer's log can be replayed before the stream's. Without the subject, only the
+     * ack of a sole consumer shows that no other needs the job. */
+    bool is_finished =
+        seq > st.last
+            ? m->count == 1 && m->unopened[0] == '\0' && !stream_may_lack_consumers(s)
+            : store_subject_at(s->store, seq, &subject) == STORE_OK && !is_needed(s, seq, subject, true);
+    if (!is_finished)
         return;
     if (m->unproven.failed || m->unproven.len >= UNPROVEN_MAX)
         buf_free(&m->unproven);
