@@ -10,6 +10,7 @@ const OF_THE_MACHINE = [
     /^Healthcheck failed: "JetStream (has not established contact with a meta leader|is not current|(stream|consumer) .* is not current)/,
     /^Problem (consumer_unread|consumer_stalled|look_ahead_full):/, // The test has left a consumer alone for half a minute or more.
     /has NO quorum, stalled/,
+    /^Catchup for stream .*: no answer$/, // The leader has sent nothing for seconds, and the replica asks again.
     /was too slow: \d+ lines were dropped/,
     /Producer was stalled for a total of/,
 ];

@@ -63,6 +63,17 @@ static bool check_replica(const struct hosted_stream *h, struct finding about,
     return fails;
 }
 
+/* A stream with one replica goes on without the messages that damage has taken. */
+static void check_loss(const struct hosted_stream *h, struct finding about, const struct finding_sink *sink)
+{
+    const struct store_range span = store_loss_of(stream_store(h->engine)).span;
+    about.passes_probe = true;
+    about.stamp = span.first + span.last;
+    if (span.first > 0)
+        problem_report(sink, PROBLEM_MESSAGES_LOST, about, "between the sequences %llu and %llu",
+                       (unsigned long long)span.first, (unsigned long long)span.last);
+}
+
 /* Returns true if it has reported something that fails the probe. A single server accepts clients while it
  * opens its streams, and the API loop reports those of its start. */
 static bool check_service(const struct hosted_stream *h, struct finding about,
@@ -82,6 +93,8 @@ static bool check_service(const struct hosted_stream *h, struct finding about,
     const char *why = hosted_stream_is_open(h) ? stream_trouble(h, text) : NULL;
     if (why != NULL)
         problem_report(sink, PROBLEM_STREAM_FAILED, about, "%s", why);
+    else if (h->replica == NULL && hosted_stream_is_open(h))
+        check_loss(h, about, sink);
     return why != NULL;
 }
 

@@ -816,6 +816,19 @@ static void the_paused_consumer_of_a_source_is_explained(void)
     end();
 }
 
+static void the_only_replica_loses_messages(void)
+{
+    begin(1);
+    NEED(create("\"num_replicas\":1") && rig_publish(&rig, 0, 1, 10, 1, 100));
+    rig_stop(&rig, 0);
+    for (uint64_t at = 640; at < 660; at++)
+        NEED(sim_disk_flip(sim_server_disk(rig.servers[0]), RIG_STREAM_DIR "/msgs/1.blk", at, 0xff) == 0);
+    rig_start(&rig, 0);
+    NEED(rig_await(&rig, 0, "$JS.API.STREAM.MSG.GET.S", "{\"seq\":5}", "error"));
+    warns(0, PROBLEM_MESSAGES_LOST, "'A > S' (between the sequences 5 and 5)");
+    end();
+}
+
 /* A user sees only the problems of its account. */
 static void other_accounts_stay_hidden(void)
 {
@@ -848,6 +861,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(ephemeral_consumers_of_an_absent_server_are_no_problem),
     UNIT_TEST(a_second_attempt_with_progress_is_no_problem),
     UNIT_TEST(the_paused_consumer_of_a_source_is_explained),
+    UNIT_TEST(the_only_replica_loses_messages),
     UNIT_TEST(other_accounts_stay_hidden),
 };
 UNIT_MAIN("problems", tests)
