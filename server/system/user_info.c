@@ -45,8 +45,8 @@ static void put_answer(struct user_info *u, const struct origin *from, const str
     codec_json_object(&w);
     server_info_put(u->server, &w);
     put_user(&w, accounts_now(&u->server->host->accounts), &asks, &publisher);
-    if (slice_eq_str(m->data, USER_INFO_WITH_PROBLEMS) && from->from == FROM_CLIENT &&
-        from->client != NULL && publisher.permissions.len == 0)
+    if (slice_eq_str(m->data, USER_INFO_WITH_PROBLEMS) && from->from == FROM_CLIENT && from->client != NULL &&
+        publisher.permissions.len == 0)
         monitor_put_problems(u->monitor, &w, asks.account);
     codec_json_object_end(&w);
 }
