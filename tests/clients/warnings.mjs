@@ -22,6 +22,7 @@ const AFTER_A_KILL = /^Filestore \[.*\] (Stream state outdated|Recovering stream
 const PEER_AWAY = [
     /^Error (trying to connect|connecting) .*dial tcp \S+: (connect: connection (refused|reset by peer)|i\/o timeout)/,
     /^Waiting for routing to be established/,
+    / - TLS route handshake error: (EOF|.*connection reset by peer)/, // The peer has closed a route during its handshake.
 ];
 
 // The Go server's lines about the configurations of tests, and about the connection by which peer.mjs awaits a start.
