@@ -31,7 +31,7 @@ enum problem_depth {
     SCAN_ALL,
 };
 
-/* Somebody who wants a scan, and sees its findings as they come. The callbacks get `sink.ctx`. */
+/* A request for a scan, which receives each finding at once. The callbacks get `sink.ctx`. */
 struct problem_observer {
     enum problem_depth depth;
     struct finding_sink sink; /* is called on one loop after another */

@@ -430,11 +430,11 @@ static void add_stream(struct merger *m, const struct evidence *e)
 /* A new leader does not know when the last ack came, so other signs must do until it sees one. */
 static bool has_stopped_acking(const struct consumer_row *c, double ack_wait_ns)
 {
-    double patience = ack_wait_ns / 1e9 > PROBLEM_STALL_SECONDS ? ack_wait_ns / 1e9 : PROBLEM_STALL_SECONDS;
+    double timeout = ack_wait_ns / 1e9 > PROBLEM_STALL_SECONDS ? ack_wait_ns / 1e9 : PROBLEM_STALL_SECONDS;
     if (!isnan(c->floor.age))
-        return c->floor.age >= patience &&
-               (c->delivered.age >= patience || isnan(c->delivered.age) || c->redelivered > 0);
-    return c->delivered.age >= patience || c->redelivered > 0;
+        return c->floor.age >= timeout &&
+               (c->delivered.age >= timeout || isnan(c->delivered.age) || c->redelivered > 0);
+    return c->delivered.age >= timeout || c->redelivered > 0;
 }
 
 static void judge_consumer(struct survey *s, const struct survey_item *item, const struct consumer_row *c,

@@ -3,7 +3,7 @@
  * A member returns what it holds when it disconnects. It cannot return the deliveries that are still on their
  * way to it, nor anything if its server crashes. So the leader remembers to which reply subject each pending
  * message went, and takes the member for gone when that subject has no subscriber or its pull is cancelled.
- * Nothing is stored: after a change of leader, or without memory, the ack wait applies. */
+ * Nothing is stored: after a change of leader or a failed allocation, the ack wait applies. */
 #include "jetstream/consumer/consumer_private.h"
 
 #define MEMBER_PREFIX SLICE_LIT("$MQTT.sub.")

@@ -44,9 +44,9 @@ void check_readers(struct consumer *c, int64_t now)
     if (!count_new(c) || !lacks_reader(c, now) || !has_backlog(c))
         return;
     bool is_working = consumer_state_unacked(state_of(c)) > seq_queue_count(&c->again);
-    int64_t patience = is_working && longest_ack_wait(c) > UNREAD_AFTER ? longest_ack_wait(c) : UNREAD_AFTER;
-    if (now - c->last_use < patience) {
-        int64_t due = c->last_use + patience;
+    int64_t timeout = is_working && longest_ack_wait(c) > UNREAD_AFTER ? longest_ack_wait(c) : UNREAD_AFTER;
+    if (now - c->last_use < timeout) {
+        int64_t due = c->last_use + timeout;
         set_timer(c, TIMER_UNREAD, due < now + UNREAD_AFTER ? due : now + UNREAD_AFTER);
         return;
     }
