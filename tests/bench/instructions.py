@@ -9,7 +9,9 @@ exit code is 1 if a load takes over 3 % more. --profiles keeps the files for cal
 """
 import argparse
 import asyncio
+import json
 import os
+import random
 import re
 import shutil
 import subprocess
@@ -21,6 +23,7 @@ from pathlib import Path
 from service_world import HOST, Client, Message, Server, World
 
 SMALL, KIB = b"x" * 128, bytes(range(256)) * 4
+LARGE = 128 * 1024
 PATIENCE, TOLERANCE, STORED = 120, 1.03, 10_000
 CALLGRIND = ["valgrind", "--quiet", "--tool=callgrind", "--instr-atstart=no", "--callgrind-out-file=counts"]
 
@@ -79,11 +82,21 @@ async def request(w: World) -> Round:
     return exchange(await w.connect(w.near), lambda n: b"ask", SMALL, 1)
 
 
-def publish(window: int, **config: object) -> Callable[[World], Awaitable[Round]]:
+def orders(size: int) -> bytes:
+    """Lines of JSON, which S2 shrinks to about a third."""
+    dice, text = random.Random(1), bytearray()
+    while len(text) < size:
+        text += json.dumps({"id": dice.getrandbits(40), "customer": f"c-{dice.randrange(10**5)}",
+                            "state": dice.choice(["open", "paid", "shipped"]), "items": dice.randrange(1, 9),
+                            "total": dice.randrange(10**5) / 100}).encode() + b"\n"
+    return bytes(text[:size])
+
+
+def publish(window: int, data: bytes = KIB, **config: object) -> Callable[[World], Awaitable[Round]]:
     async def set_up(w: World) -> Round:
         client = await w.connect(w.near)
         await w.create(client, subjects=["s.*"], **config)
-        return exchange(client, lambda n: b"s.%d" % (n % 1000), KIB, window)
+        return exchange(client, lambda n: b"s.%d" % (n % 1000), data, window)
     return set_up
 
 
@@ -143,6 +156,8 @@ LOADS: dict[str, tuple[Callable[[World], Awaitable[Round]], int, int]] = {
     "publish-64": (publish(64), 1, 6400),
     "bucket-64": (publish(64, max_msgs_per_subject=1), 1, 6400),
     "replicated-64": (publish(64), 3, 6400),
+    "replicated-random": (publish(8, random.Random(1).randbytes(LARGE)), 3, 160),
+    "replicated-json": (publish(8, orders(LARGE)), 3, 160),
     "pull": (pull, 1, STORED),
     "push": (push, 1, STORED),
     "direct-get": (direct_get, 1, STORED),
