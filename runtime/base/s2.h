@@ -35,8 +35,8 @@ enum s2_rc {
 /* What a stream is made of. */
 enum s2_mode {
     S2_PLAIN,  /* S2 stream of plain chunks: framing and checksums only */
-    S2_FAST,   /* S2 stream, packed where that is shorter */
-    S2_SNAPPY, /* Snappy stream, packed where that is shorter: no repeat codes, blocks of 64 KiB */
+    S2_FAST,   /* S2 stream, packed where s2_block_shrink succeeds */
+    S2_SNAPPY, /* Snappy stream, packed likewise: no repeat codes, blocks of 64 KiB */
 };
 
 /* Scratch memory of an encoder. Needs no initialisation and holds nothing between calls. */
@@ -55,6 +55,9 @@ static inline size_t s2_block_bound(size_t len)
 }
 /* dst has s2_block_bound(src.len) bytes; the number written. With `repeats` off Snappy can read it. */
 size_t s2_block_encode(struct s2_table *t, slice src, bool repeats, uint8_t *dst);
+/* Does the same only if that saves a sixteenth of the bytes, because less is not worth the decoding.
+ * Otherwise returns 0, and the contents of dst are undefined. dst has src.len bytes. */
+size_t s2_block_shrink(struct s2_table *t, slice src, bool repeats, uint8_t *dst);
 /* The length of the data in a block; *head (may be NULL) = bytes that state it. S2_CORRUPT. */
 enum s2_rc s2_block_length(slice block, size_t *len, size_t *head);
 /* dst has exactly the s2_block_length. S2_CORRUPT: dst then holds rubbish. */

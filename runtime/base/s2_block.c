@@ -13,11 +13,11 @@ enum { KIND_LITERAL, KIND_COPY1, KIND_COPY2, KIND_COPY4 };
 #define MIN_FAR_MATCH 8      /* which pays only from this length on */
 #define COPY_MAX      64u    /* the length of one copy 2 or copy 4 */
 
-static uint32_t load32(const uint8_t *p)
+/* The first byte is the lowest, on every machine. Compilers make one load of it. */
+static inline uint64_t load64(const uint8_t *p)
 {
-    uint32_t v;
-    memcpy(&v, p, sizeof v);
-    return v;
+    return (uint64_t)p[0] | (uint64_t)p[1] << 8 | (uint64_t)p[2] << 16 | (uint64_t)p[3] << 24 |
+           (uint64_t)p[4] << 32 | (uint64_t)p[5] << 40 | (uint64_t)p[6] << 48 | (uint64_t)p[7] << 56;
 }
 
 static uint32_t little(const uint8_t *p, size_t bytes)
@@ -49,7 +49,7 @@ enum s2_rc s2_block_length(slice block, size_t *len, size_t *head)
 
 /* Most elements are no longer. So many bytes move in one step, without a call; those that are too many are
  * overwritten by what follows. */
-#define SHORT 16u
+#define SHORT 32u
 
 struct decoder {
     const uint8_t *in, *end;
@@ -59,7 +59,7 @@ struct decoder {
 };
 
 /* The next `bytes` bytes as a number: false when the block ends before them. */
-static bool take(struct decoder *d, size_t bytes, uint32_t *v)
+static inline bool take(struct decoder *d, size_t bytes, uint32_t *v)
 {
     if ((size_t)(d->end - d->in) < bytes)
         return false;
@@ -160,7 +160,7 @@ struct encoder {
     size_t offset; /* of the last copy */
 };
 
-static void put(struct encoder *e, uint32_t tag, uint32_t v, size_t bytes)
+static inline void put(struct encoder *e, uint32_t tag, uint32_t v, size_t bytes)
 {
     if ((size_t)(e->end - e->out) < 1 + bytes) {
         e->full = true;
@@ -186,6 +186,20 @@ static void put_literal(struct encoder *e, const uint8_t *p, size_t n)
     e->out += n;
 }
 
+/* Does what put_literal does, faster for a short one. The bytes up to `end` may be read. */
+static inline void put_literal_before(struct encoder *e, const uint8_t *p, size_t n, const uint8_t *end)
+{
+    if (n == 0)
+        return;
+    if (n > SHORT || (size_t)(end - p) < SHORT || (size_t)(e->end - e->out) <= SHORT) {
+        put_literal(e, p, n);
+        return;
+    }
+    *e->out = (uint8_t)((n - 1) << 2 | KIND_LITERAL);
+    memcpy(e->out + 1, p, SHORT);
+    e->out += 1 + n;
+}
+
 /* n is at least 4. */
 static void put_repeat(struct encoder *e, size_t n)
 {
@@ -207,7 +221,7 @@ static void put_repeat(struct encoder *e, size_t n)
 }
 
 /* One copy of 4 to 64 bytes. */
-static void put_copy(struct encoder *e, size_t offset, size_t n)
+static inline void put_copy(struct encoder *e, size_t offset, size_t n)
 {
     if (offset >= FAR)
         put(e, (uint32_t)(n - 1) << 2 | KIND_COPY4, (uint32_t)offset, 4);
@@ -240,9 +254,10 @@ static void put_match(struct encoder *e, size_t offset, size_t n)
 static size_t common(const uint8_t *a, const uint8_t *b, const uint8_t *end)
 {
     const uint8_t *start = b;
-    while (end - b >= 8 && memcmp(a, b, 8) == 0) {
-        a += 8;
-        b += 8;
+    for (; end - b >= 8; a += 8, b += 8) {
+        uint64_t differences = load64(a) ^ load64(b);
+        if (differences != 0)
+            return (size_t)(b - start) + (size_t)__builtin_ctzll(differences) / 8;
     }
     while (b < end && *a == *b) {
         a++;
@@ -251,28 +266,33 @@ static size_t common(const uint8_t *a, const uint8_t *b, const uint8_t *end)
     return (size_t)(b - start);
 }
 
-static uint32_t hash(uint32_t v, unsigned bits)
+#define LARGE_BLOCK  32768u
+#define LARGE_HASHED 6 /* bytes */
+
+/* Hashes the lowest `bytes` bytes of v to `bits` bits. */
+static size_t hash(uint64_t v, unsigned bytes, unsigned bits)
 {
-    return v * 0x9e3779b1u >> (32 - bits);
+    return (size_t)((v << (64 - 8 * bytes)) * UINT64_C(0x9e3779b97f4a7c15) >> (64 - bits));
 }
 
-/* The table holds where each hash of four bytes was seen last. It is cleared first (an entry 0 is position 0,
- * which is as good a guess as any), so it is kept small for small blocks. Where nothing matches the steps get
- * longer: data that cannot be packed costs little. */
+/* The table holds where each hash was seen last. It is cleared first (an entry 0 is position 0, which is as
+ * good a guess as any), so it is kept small for small blocks. Where nothing matches the steps get longer:
+ * data that cannot be compressed costs little. In a large block of such data, four bytes often match by
+ * chance, which saves nothing and shortens the steps again. So the hash covers more bytes there. */
 static void encode_elements(struct s2_table *t, struct encoder *e, const uint8_t *src, size_t n)
 {
-    unsigned bits = 8;
+    unsigned bits = 8, bytes = n < LARGE_BLOCK ? MIN_MATCH : LARGE_HASHED;
     while (bits < S2_TABLE_BITS && n >> bits > 0)
         bits++;
     memset(t->at, 0, sizeof t->at[0] << bits);
     const uint8_t *end = src + n;
     size_t from = 0, pos = 1; /* what lies before `from` is written */
     uint32_t step = 32;
-    while (pos + MIN_MATCH <= n && !e->full) {
-        uint32_t v = load32(src + pos), h = hash(v, bits);
-        size_t seen = t->at[h];
+    while (pos + sizeof(uint64_t) <= n && !e->full) {
+        uint64_t v = load64(src + pos);
+        size_t h = hash(v, bytes, bits), seen = t->at[h];
         t->at[h] = (uint32_t)pos;
-        if (load32(src + seen) != v) {
+        if ((uint32_t)load64(src + seen) != (uint32_t)v) {
             pos += step++ >> 5;
             continue;
         }
@@ -286,13 +306,13 @@ static void encode_elements(struct s2_table *t, struct encoder *e, const uint8_t
             pos += len;
             continue;
         }
-        put_literal(e, src + from, pos - from);
+        put_literal_before(e, src + from, pos - from, end);
         put_match(e, pos - seen, len);
         pos += len;
         from = pos;
         step = 32;
-        if (pos + MIN_MATCH <= n)
-            t->at[hash(load32(src + pos - 1), bits)] = (uint32_t)(pos - 1);
+        if (pos + sizeof(uint64_t) <= n)
+            t->at[hash(load64(src + pos - 1), bytes, bits)] = (uint32_t)(pos - 1);
     }
     put_literal(e, src + from, n - from);
 }
@@ -319,4 +339,14 @@ size_t s2_block_encode(struct s2_table *t, slice src, bool repeats, uint8_t *dst
         put_literal(&e, src.ptr, src.len);
     }
     return (size_t)(e.out - dst);
+}
+
+size_t s2_block_shrink(struct s2_table *t, slice src, bool repeats, uint8_t *dst)
+{
+    if (src.len <= MIN_MATCH) /* It has no match, and perhaps no room for its length. */
+        return 0;
+    struct encoder e = {
+        .out = dst + put_length(src.len, dst), .end = dst + src.len - 1 - src.len / 16, .repeats = repeats};
+    encode_elements(t, &e, src.ptr, src.len);
+    return e.full ? 0 : (size_t)(e.out - dst);
 }

@@ -56,8 +56,7 @@ static size_t block_sent(enum s2_mode mode)
 
 size_t s2_stream_bound(enum s2_mode mode, size_t len)
 {
-    /* A packed block is built in place and may be longer than its plain form before that is preferred. */
-    return S2_IDENTIFIER + (len / block_sent(mode) + 1) * (S2_CHUNK_HEAD + S2_CHECKSUM + 10) + len;
+    return S2_IDENTIFIER + (len / block_sent(mode) + 1) * (S2_CHUNK_HEAD + S2_CHECKSUM) + len;
 }
 
 /* Type and length of the body in the four bytes at p. */
@@ -70,10 +69,8 @@ static size_t put_block(struct s2_table *t, enum s2_mode mode, slice data, uint8
 {
     uint8_t *body = dst + S2_CHUNK_HEAD + S2_CHECKSUM;
     enum chunk type = CHUNK_PACKED;
-    size_t len = data.len;
-    if (mode != S2_PLAIN)
-        len = s2_block_encode(t, data, mode != S2_SNAPPY, body);
-    if (len >= data.len) {
+    size_t len = mode == S2_PLAIN ? 0 : s2_block_shrink(t, data, mode != S2_SNAPPY, body);
+    if (len == 0) {
         type = CHUNK_PLAIN;
         len = data.len;
         memcpy(body, data.ptr, len);

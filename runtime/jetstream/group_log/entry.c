@@ -207,14 +207,14 @@ static void put_short(struct byte_buf *b, slice s)
     buf_slice(b, s);
 }
 
-/* What stands at `from` and behind it, packed if that is shorter; its operation is the byte before. */
+/* Compresses the bytes from `from` on, if they shrink. The byte before them is the operation. */
 static void compress_entry(struct byte_buf *b, size_t from)
 {
     slice plain = slice_make(b->ptr + from, b->len - from);
     struct s2_table *table = malloc(sizeof *table);
-    uint8_t *packed = malloc(s2_block_bound(plain.len));
-    size_t n = table != NULL && packed != NULL ? s2_block_encode(table, plain, true, packed) : plain.len;
-    if (n < plain.len) {
+    uint8_t *packed = malloc(plain.len);
+    size_t n = table != NULL && packed != NULL ? s2_block_shrink(table, plain, true, packed) : 0;
+    if (n > 0) {
         memcpy(b->ptr + from, packed, n);
         b->ptr[from - 1] = ENTRY_MESSAGE_COMPRESSED;
         b->len = from + n;

@@ -149,7 +149,7 @@ const char *entry_fault(slice bytes);
 
 /* ---- writing ---- */
 
-/* Appends a message, compressed if it is large and that makes it shorter. `batch` is NULL outside a batch,
+/* Appends a message, compressed if it is large and s2_block_shrink succeeds. `batch` is NULL outside a batch,
  * and `ends` marks the last message of one. */
 void entry_put_message(struct byte_buf *, const struct entry_message *, const struct entry_batch *batch,
                        bool ends);

@@ -415,7 +415,7 @@ static void test_block_inverse(void)
  * was, so it is sent as one literal. */
 static void test_block_grows(void)
 {
-    enum { PERIOD = 66, COUNT = 900, BACK = 40, LEN = PERIOD * COUNT };
+    enum { PERIOD = 66, COUNT = 450, BACK = 40, LEN = PERIOD * COUNT };
     static uint8_t data[LEN], block[LEN + 10 + 8], back[LEN];
     uint64_t x = 99;
     for (size_t i = 0; i < LEN; i++) {
@@ -431,6 +431,48 @@ static void test_block_grows(void)
     CU_ASSERT_EQUAL(s2_block_decode(slice_make(block, got), back, LEN), S2_OK);
     CU_ASSERT_EQUAL(memcmp(back, data, LEN), 0);
     CU_ASSERT_EQUAL(s2_block_decode(slice_make(block, got), back, LEN - 1), S2_CORRUPT);
+}
+
+/* Returns the size that s2_block_shrink gives, after checking the block. The buffers have exact sizes, so
+ * that a sanitizer sees each byte beyond them. */
+static size_t shrunk_size(const uint8_t *data, size_t len)
+{
+    uint8_t *src = malloc(len + 1), *block = malloc(len + 1), *back = malloc(len + 1);
+    memcpy(src + 1, data, len);
+    size_t got = s2_block_shrink(&table, slice_make(src + 1, len), true, block + 1);
+    if (got > 0) {
+        CU_ASSERT(got < len - len / 16);
+        CU_ASSERT_EQUAL(s2_block_decode(slice_make(block + 1, got), back + 1, len), S2_OK);
+        CU_ASSERT_EQUAL(memcmp(back + 1, data, len), 0);
+    }
+    free(src);
+    free(block);
+    free(back);
+    return got;
+}
+
+static void test_only_a_clear_saving_is_compressed(void)
+{
+    enum { LEN = 128 * 1024 };
+    static uint8_t data[LEN];
+    uint64_t x = 7;
+    for (size_t i = 0; i < LEN; i++)
+        data[i] = (uint8_t) "0123456789abcdef"[next_rand(&x) % 16];
+    CU_ASSERT_EQUAL(shrunk_size(data, LEN), 0);
+    for (size_t i = 0; i < LEN; i++)
+        data[i] = (uint8_t)next_rand(&x);
+    CU_ASSERT_EQUAL(shrunk_size(data, LEN), 0);
+    memset(data, 0, LEN / 20);
+    CU_ASSERT_EQUAL(shrunk_size(data, LEN), 0);
+    memset(data, 0, LEN / 12);
+    CU_ASSERT(shrunk_size(data, LEN) > 0);
+    for (size_t len = 0; len < 200; len++)
+        CU_ASSERT(shrunk_size(data, len) > 0 || len < 9);
+    for (uint64_t seed = 1; seed <= 600; seed++) {
+        size_t len = seed % 20 == 0 ? LEN - seed : seed;
+        make_up(data, len, seed);
+        (void)shrunk_size(data, len);
+    }
 }
 
 static void test_texts(void)
@@ -505,10 +547,20 @@ static void test_damage(void)
 }
 
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_crc),           UNIT_TEST(test_vectors),      UNIT_TEST(test_block_codes),
-    UNIT_TEST(test_repeat_codes),  UNIT_TEST(test_block_errors), UNIT_TEST(test_stream_chunks),
-    UNIT_TEST(test_stream_errors), UNIT_TEST(test_block_sizes),  UNIT_TEST(test_inverse),
-    UNIT_TEST(test_block_inverse), UNIT_TEST(test_golden),       UNIT_TEST(test_damage),
-    UNIT_TEST(test_block_grows),   UNIT_TEST(test_texts),
+    UNIT_TEST(test_crc),
+    UNIT_TEST(test_vectors),
+    UNIT_TEST(test_block_codes),
+    UNIT_TEST(test_repeat_codes),
+    UNIT_TEST(test_block_errors),
+    UNIT_TEST(test_stream_chunks),
+    UNIT_TEST(test_stream_errors),
+    UNIT_TEST(test_block_sizes),
+    UNIT_TEST(test_inverse),
+    UNIT_TEST(test_block_inverse),
+    UNIT_TEST(test_golden),
+    UNIT_TEST(test_damage),
+    UNIT_TEST(test_block_grows),
+    UNIT_TEST(test_texts),
+    UNIT_TEST(test_only_a_clear_saving_is_compressed),
 };
 UNIT_MAIN("s2", tests)
