@@ -39,7 +39,7 @@ static void take(struct group_server *s, unsigned kind, slice bytes, uint64_t *i
     slice subject = heard(s, kind == REQUEST ? "$JSC.SYNC." : kind == MESSAGE ? "$JSC.R." : "$JSC.ACK.");
     char answered[CATCHUP_SUBJECT_MAX + 4];
     if (kind == ENTRY || kind == STATE)
-        stream_group_committed(s->group, ++*index, &e, 1);
+        stream_group_committed(s->group, ++*index, &e, 1, NULL);
     else if (kind == LEAD)
         stream_group_on_leader_change(s->group, bytes.len % 2 == 0, 1);
     else if (kind == WAIT)

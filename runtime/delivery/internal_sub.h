@@ -20,7 +20,7 @@ struct internal_msg {
     uint64_t number; /* as in struct message */
     slice subject, shown, reply, hdr, data;
     struct msg_trace_part *traced; /* `read` ends it before it returns true (msg_trace.h); NULL: none */
-    struct body *body;             /* private */
+    struct body *body;             /* holds hdr and data, or NULL; body_ref keeps them after the read */
 };
 
 struct internal_sub {

@@ -50,7 +50,7 @@ uint64_t raft_append_own(struct raft *r, const struct raft_entry *entries, size_
     raft_map_push(&r->log, r->term, raft_append_size(entries, count));
     r->initializing = false;
     raft_take_special(r, r->log.last, &msg.append, false);
-    raft_send(r, RAFT_AT(RAFT_TO_APPEND), r->append_inbox, &msg);
+    raft_send(r, RAFT_AT(RAFT_TO_APPEND), r->append_inbox, &msg)->index = end.index + 1;
     raft_want_promise(r);
     r->heartbeat_at = raft_beat_before(r->now + RAFT_HEARTBEAT);
     return r->log.last;

@@ -44,6 +44,9 @@ struct byte_buf *log_runs_tail(struct log_runs *r, struct storage_file *file, ui
     if (run == NULL)
         return NULL;
     assert(run->at + run->bytes.len == at);
+    /* A buffer that grows copies all earlier entries, and leaves free pages of sizes that nobody needs. */
+    if (run->bytes.ptr == NULL && buf_room(&run->bytes, r->expected) == NULL)
+        return NULL;
     return &run->bytes;
 }
 
@@ -75,7 +78,10 @@ void log_runs_drop(struct log_runs *r, uint32_t block)
 
 void log_runs_clear(struct log_runs *r)
 {
+    r->expected -= r->expected / 8;
     for (size_t i = 0; i < r->count; i++) {
+        if (r->runs[i].bytes.len > r->expected)
+            r->expected = r->runs[i].bytes.len;
         storage_file_release(r->runs[i].file);
         if (r->runs[i].bytes.cap > KEPT || r->runs[i].bytes.failed)
             buf_free(&r->runs[i].bytes);

@@ -19,6 +19,7 @@ struct log_run {
 struct log_runs {
     struct log_run *runs;
     size_t count, cap;
+    size_t expected; /* the bytes of recent runs, with which the next buffer begins */
 };
 
 /* Returns the buffer to which the caller appends the block's bytes from `at` on, or NULL on allocation

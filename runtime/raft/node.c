@@ -56,19 +56,55 @@ static void note_stored(struct raft_node *n, const struct raft_append *ae)
         n->stored_commit = commit;
 }
 
+static void drop_appended(struct raft_node *n)
+{
+    body_drop(n->appended.buffer);
+    n->appended = (struct encoded_append){0};
+}
+
+/* Returns the encoding of the entry, which is valid until the next one or the end of the step. Returns NULL
+ * on allocation failure. */
+static const struct encoded_append *encode_for_log(struct raft_node *n, const struct raft_msg *m)
+{
+    drop_appended(n);
+    if (n->received.buffer != NULL && m->append.entries == n->entries.list)
+        return &n->received;
+    size_t len = raft_wire_encode(m, NULL, 0);
+    struct body *buffer = len > 0 ? body_new(len + 2) : NULL;
+    if (buffer == NULL)
+        return NULL;
+    raft_wire_encode(m, buffer->bytes, len);
+    memcpy(buffer->bytes + len, "\r\n", 2);
+    n->appended = (struct encoded_append){buffer, slice_make(buffer->bytes, len)};
+    return &n->appended;
+}
+
 static int do_append(struct raft_node *n, const struct raft_effect *f)
 {
-    slice body = encode(n, &f->msg);
-    if (body.len == 0)
+    const struct encoded_append *encoded = encode_for_log(n, &f->msg);
+    if (encoded == NULL)
         return -ENOMEM;
     assert(f->index == n->log->last + 1);
     note_stored(n, &f->msg.append);
     if (n->host.stored != NULL)
         n->host.stored(n->ctx, f->index, &f->msg.append);
-    int rc = raft_log_append(n->log, body, n->wall);
+    int rc = raft_log_append(n->log, encoded->bytes, n->wall);
     if (rc == 0 && !n->volatile_log)
-        raft_recent_add(&n->recent, f->index, &f->msg.append);
+        raft_recent_add(&n->recent, f->index, &f->msg.append, encoded->bytes, encoded->buffer);
     return rc;
+}
+
+static void do_send(struct raft_node *n, const struct raft_effect *f)
+{
+    bool is_encoded = n->appended.buffer != NULL && f->index > 0 && f->index == n->log->last;
+    n->lent = is_encoded ? n->appended.buffer : NULL;
+    send(n, f->to, f->reply, is_encoded ? n->appended.bytes : encode(n, &f->msg));
+    n->lent = NULL;
+}
+
+struct body *raft_node_buffer(const struct raft_node *n)
+{
+    return n->lent;
 }
 
 /* Damage heals from a peer. Any other error is the disk's: to cut off what it may still hold would make one
@@ -221,8 +257,10 @@ static int apply_one(struct raft_node *n, uint64_t index)
     struct raft_msg m;
     struct recent_append *kept = raft_recent_take(&n->recent, index);
     if (kept != NULL) {
+        n->lent = kept->buffer;
         int refused = hand_up(n, index, kept->term, kept->entries, kept->count);
-        free(kept);
+        n->lent = NULL;
+        raft_recent_free(kept);
         return refused;
     }
     int rc = raft_log_read(n->log, index, &stored);
@@ -295,7 +333,7 @@ static int do_effect(struct raft_node *n, const struct raft_effect *f)
         do_subscribe(n, f, f->type == RAFT_DO_SUBSCRIBE);
         return 0;
     case RAFT_DO_SEND:
-        send(n, f->to, f->reply, encode(n, &f->msg));
+        do_send(n, f);
         return 0;
     case RAFT_DO_SEND_LOG:
         do_send_log(n, f);
@@ -407,6 +445,7 @@ static enum raft_rc step(struct raft_node *n, const struct raft_event *e, uint64
         else if (survives_error(&u.effects[i]))
             do_effect(n, &u.effects[i]);
     }
+    drop_appended(n);
     if (n->upper.skip_through > 0 && rc != RAFT_NO_MEMORY)
         repeat_report(n);
     if (error == 0 && n->keep_commit)
@@ -512,6 +551,12 @@ enum raft_rc raft_node_event(struct raft_node *n, const struct raft_event *e, ui
 
 bool raft_node_message(struct raft_node *n, int64_t now, slice subject, slice reply, slice body)
 {
+    return raft_node_shared_message(n, now, subject, reply, body, NULL);
+}
+
+bool raft_node_shared_message(struct raft_node *n, int64_t now, slice subject, slice reply, slice body,
+                              struct body *buffer)
+{
     struct raft_msg m;
     struct raft_addr to = raft_wire_address(subject, group_of(n));
     if (!raft_wire_decode(to, body, &n->entries, &m))
@@ -530,7 +575,10 @@ bool raft_node_message(struct raft_node *n, int64_t now, slice subject, slice re
         e.entries = &entry;
         e.count = 1;
     }
+    if (buffer != NULL && m.type == RAFT_MSG_APPEND && raft_wire_is_stored_form(&m.append, body))
+        n->received = (struct encoded_append){buffer, body};
     enum raft_rc rc = raft_node_event(n, &e, NULL);
+    n->received = (struct encoded_append){0};
     if (m.type == RAFT_MSG_PROPOSAL && rc == RAFT_OK && reply.len > 0)
         n->host.send(n->ctx, reply, SLICE_EMPTY, SLICE_EMPTY);
     if (m.type == RAFT_MSG_APPEND)

@@ -8,6 +8,7 @@
 #include "raft/log.h"
 #include "raft/node.h"
 #include "raft/recent.h"
+#include "raft/shared_buffer.h"
 #include "raft/wire.h"
 #include "store/storage_job.h"
 
@@ -61,6 +62,12 @@ struct raft_ahead {
     size_t bytes;
 };
 
+/* The encoding of an append entry as the log stores it, and the buffer that holds it. */
+struct encoded_append {
+    struct body *buffer; /* NULL: there is none */
+    slice bytes;
+};
+
 struct raft_node {
     struct raft_node_config config; /* for reopening; dir, group and boot are not valid */
     struct upper_progress upper;
@@ -102,6 +109,9 @@ struct raft_node {
 
     struct raft_wire_entries entries; /* of a message */
     struct raft_wire_entries applied; /* of an entry handed up */
+    struct encoded_append received;   /* that message, while it is stepped; the caller has the reference */
+    struct encoded_append appended;   /* the log's last entry, if the present step has encoded it */
+    struct body *lent;                /* see raft_node_buffer */
     uint8_t *body;
     size_t body_cap;
 };

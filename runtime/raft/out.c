@@ -207,12 +207,14 @@ static uint64_t gate(struct raft *r)
     return r->op;
 }
 
-void raft_send(struct raft *r, struct raft_addr to, struct raft_addr reply, const struct raft_msg *msg)
+struct raft_effect *raft_send(struct raft *r, struct raft_addr to, struct raft_addr reply,
+                              const struct raft_msg *msg)
 {
     struct raft_effect *f = raft_emit(r, RAFT_DO_SEND);
     f->to = to;
     f->reply = reply;
     f->msg = *msg;
+    return f;
 }
 
 void raft_hold(struct raft *r, const struct raft_held *h)

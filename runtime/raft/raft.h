@@ -283,7 +283,7 @@ struct raft_event {
 enum raft_effect_type {
     RAFT_DO_SUBSCRIBE,     /* to */
     RAFT_DO_UNSUBSCRIBE,   /* to */
-    RAFT_DO_SEND,          /* msg, to, reply */
+    RAFT_DO_SEND,          /* msg, to, reply; index, if not 0: msg is that of its RAFT_DO_APPEND */
     RAFT_DO_SEND_LOG,      /* stored entries index..upto, each with lterm = term, to `to`, reply `reply` */
     RAFT_DO_SEND_SNAPSHOT, /* our snapshot as append entry (msg.append without entries is its head) */
     RAFT_DO_APPEND,        /* index, msg.append: store it (lterm 0) */

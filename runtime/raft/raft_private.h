@@ -207,7 +207,8 @@ void raft_out_begin(struct raft *r);
 void raft_out_end(struct raft *r, struct raft_update *u);
 struct raft_effect *raft_emit(struct raft *r, enum raft_effect_type type);
 struct raft_effect *raft_note(struct raft *r, enum raft_note note);
-void raft_send(struct raft *r, struct raft_addr to, struct raft_addr reply, const struct raft_msg *msg);
+struct raft_effect *raft_send(struct raft *r, struct raft_addr to, struct raft_addr reply,
+                              const struct raft_msg *msg);
 /* Send it when all that was asked of the disk so far is done. */
 void raft_send_when_durable(struct raft *r, struct raft_addr to, struct raft_addr reply,
                             const struct raft_msg *msg, uint64_t term, uint64_t index);

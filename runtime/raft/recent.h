@@ -1,33 +1,39 @@
-/* recent.h: entries that were just appended, kept until they are committed: to hand them up the log need not
- * be read, checked and taken apart again.
+/* recent.h: keeps appended entries until they are committed, so that the node need not read, verify and
+ * decode them again.
  *
- * Only a shortcut: what finds no room here is read from the log. Owner: the node's thread. */
+ * It is only a cache: the node reads from the log what is not here. Owner: the node's thread. */
 #ifndef RAFT_RECENT_H
 #define RAFT_RECENT_H
 
+#include "net/outbox.h"
 #include "raft/raft.h"
 
-#define RAFT_RECENT_BYTES ((size_t)1 << 20) /* of one group */
+#define RAFT_RECENT_BYTES ((size_t)1 << 20) /* A group that holds this much adds no more. */
 
 struct recent_append {
     struct recent_append *next;
     uint64_t index, term;
-    size_t size; /* of all of this */
+    struct body *buffer; /* a reference; it holds the data of the entries */
+    size_t size;         /* of this struct and the buffer */
     size_t count;
-    struct raft_entry entries[]; /* with their data behind them */
+    struct raft_entry entries[];
 };
 
-/* All zero: empty. */
+/* Zeroed memory is an empty cache. */
 struct raft_recent {
     struct recent_append *first, *last;
     size_t bytes;
 };
 
-/* A copy of what the log has at `index`, which is above all that are here. */
-void raft_recent_add(struct raft_recent *, uint64_t index, const struct raft_append *);
-/* That one, for the caller to free; NULL: it is not here. Those before it are forgotten. */
+/* Adds the append entry at `index`, which is above all that are here. `encoded` is its encoding, and lies in
+ * `buffer`. Does nothing if the cache is full, or on allocation failure. */
+void raft_recent_add(struct raft_recent *, uint64_t index, const struct raft_append *, slice encoded,
+                     struct body *buffer);
+/* Removes and returns that index, or returns NULL if it is not here. Frees all earlier ones. */
 struct recent_append *raft_recent_take(struct raft_recent *, uint64_t index);
-/* When the log loses its end, and at the close. */
+/* Frees what raft_recent_take has returned. */
+void raft_recent_free(struct recent_append *);
+/* Empties the cache. Call it when the log loses its end, and at the close. */
 void raft_recent_clear(struct raft_recent *);
 
 #endif

@@ -229,6 +229,24 @@ size_t raft_wire_encode(const struct raft_msg *m, uint8_t *out, size_t cap)
     return codec_raft_encode(&e, out, cap);
 }
 
+/* Only lterm, which ends the message, can be written in several ways. */
+bool raft_wire_is_stored_form(const struct raft_append *ae, slice received)
+{
+    return ae->lterm == 0 && encode_append(ae, NULL, 0) == received.len &&
+           received.ptr[received.len - 1] == 0;
+}
+
+void raft_wire_locate(const struct raft_append *ae, slice encoded, struct raft_entry *out)
+{
+    size_t at = CODEC_RAFT_APPEND_HEAD_LEN;
+    for (size_t i = 0; i < ae->count; i++) {
+        const struct raft_entry *e = &ae->entries[i];
+        out[i] = (struct raft_entry){e->type, slice_make(encoded.ptr + at + RAFT_ENTRY_HEAD, e->data.len)};
+        at += RAFT_ENTRY_HEAD + e->data.len;
+    }
+    assert(at < encoded.len);
+}
+
 size_t raft_wire_restamp(slice stored, uint64_t lterm, uint8_t *out, size_t cap)
 {
     struct codec_raft_append a;

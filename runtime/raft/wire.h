@@ -27,6 +27,10 @@ bool raft_wire_decode(struct raft_addr to, slice body, struct raft_wire_entries 
 
 /* Bytes that a message takes, written when they are at most cap. 0: it cannot be encoded. */
 size_t raft_wire_encode(const struct raft_msg *msg, uint8_t *out, size_t cap);
+/* Returns whether `received`, from which `ae` was decoded, equals the encoding of `ae` with lterm 0. */
+bool raft_wire_is_stored_form(const struct raft_append *ae, slice received);
+/* Fills `out` with the entries of `ae`, but with their data in `encoded`, which is the encoding of `ae`. */
+void raft_wire_locate(const struct raft_append *ae, slice encoded, struct raft_entry *out);
 /* A stored append entry again, with another lterm. */
 size_t raft_wire_restamp(slice stored, uint64_t lterm, uint8_t *out, size_t cap);
 

@@ -1,73 +1,57 @@
 #include "jetstream/group_log/committed.h"
 
-#include "store/format/bytes.h"
+#include "net/outbox.h"
 
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define HEAD 5 /* type and length */
-
-static struct committed *add(struct committed_queue *q, uint64_t index, size_t len)
+/* The item has room for `bytes` bytes after its entries. */
+static struct committed *add(struct committed_queue *q, uint64_t index, size_t count, size_t bytes)
 {
-    struct committed *c = malloc(sizeof *c + len);
+    struct committed *c = malloc(sizeof *c + count * sizeof c->entries[0] + bytes);
     if (c == NULL)
         return NULL;
-    *c = (struct committed){.index = index, .len = len};
+    *c = (struct committed){.index = index, .count = count};
     *(q->first == NULL ? &q->first : &q->last->next) = c;
     q->last = c;
     return c;
 }
 
-bool committed_add(struct committed_queue *q, uint64_t index, const struct raft_entry *entries, size_t count)
+static slice copy_to(void *to, slice from)
 {
-    size_t len = 0;
-    for (size_t i = 0; i < count; i++)
-        len += HEAD + entries[i].data.len;
-    struct committed *c = add(q, index, len);
+    return slice_make(memcpy(to, slice_ptr(from), from.len), from.len);
+}
+
+bool committed_add(struct committed_queue *q, uint64_t index, const struct raft_entry *entries, size_t count,
+                   struct body *buffer)
+{
+    size_t bytes = 0;
+    for (size_t i = 0; buffer == NULL && i < count; i++)
+        bytes += entries[i].data.len;
+    struct committed *c = add(q, index, count, bytes);
     if (c == NULL)
         return false;
-    uint8_t *at = c->bytes;
+    c->buffer = buffer != NULL ? body_ref(buffer) : NULL;
+    uint8_t *at = (uint8_t *)&c->entries[count];
     for (size_t i = 0; i < count; i++) {
-        *at = entries[i].type;
-        put_u32(at + 1, (uint32_t)entries[i].data.len);
-        memcpy(at + HEAD, slice_ptr(entries[i].data), entries[i].data.len);
-        at += HEAD + entries[i].data.len;
+        c->entries[i] = entries[i];
+        if (buffer == NULL) {
+            c->entries[i].data = copy_to(at, entries[i].data);
+            at += entries[i].data.len;
+        }
     }
     return true;
 }
 
 bool committed_add_state(struct committed_queue *q, uint64_t index, slice state)
 {
-    struct committed *c = add(q, index, state.len);
+    struct committed *c = add(q, index, 0, state.len);
     if (c == NULL)
         return false;
     c->is_state = true;
-    memcpy(c->bytes, slice_ptr(state), state.len);
+    c->state = copy_to(c->entries, state);
     return true;
-}
-
-bool committed_entry_at(const struct committed *c, size_t *at, struct raft_entry *e)
-{
-    const uint8_t *p = c->bytes + *at;
-    assert(!c->is_state && *at <= c->len);
-    if (*at == c->len)
-        return false;
-    *e = (struct raft_entry){p[0], slice_make(p + HEAD, get_u32(p + 1))};
-    *at += HEAD + e->data.len;
-    return true;
-}
-
-bool committed_entry(const struct committed *c, struct raft_entry *e)
-{
-    size_t at = c->at;
-    return committed_entry_at(c, &at, e);
-}
-
-void committed_advance(struct committed *c, const struct raft_entry *e)
-{
-    c->at += HEAD + e->data.len;
-    assert(c->at <= c->len);
 }
 
 void committed_drop(struct committed_queue *q)
@@ -77,6 +61,7 @@ void committed_drop(struct committed_queue *q)
     q->first = c->next;
     if (q->first == NULL)
         q->last = NULL;
+    body_drop(c->buffer);
     free(c);
 }
 

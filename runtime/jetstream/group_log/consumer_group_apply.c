@@ -7,7 +7,7 @@
 void consumer_group_committed(struct consumer_group *g, uint64_t index, const struct raft_entry *entries,
                               size_t count)
 {
-    if (!committed_add(&g->log, index, entries, count))
+    if (!committed_add(&g->log, index, entries, count, NULL))
         consumer_group_stop(g, "out of memory for committed entries");
     g->sink.wake(g->sink.ctx);
 }
@@ -195,9 +195,9 @@ void consumer_group_apply(struct consumer_group *g, int64_t now)
     struct raft_entry e;
     for (struct committed *c; (c = g->log.first) != NULL && !g->stopped; committed_drop(&g->log)) {
         if (c->is_state)
-            take_state(g, slice_make(c->bytes, c->len), now);
+            take_state(g, c->state, now);
         g->has_state |= c->is_state;
-        if (!c->is_state && c->len == 0) { /* Each term begins with such an entry. */
+        if (!c->is_state && c->count == 0) { /* Each term begins with such an entry. */
             unconfirm_epoch(g->options.state);
             if (g->ahead != NULL)
                 unconfirm_epoch(g->ahead);
@@ -211,7 +211,7 @@ void consumer_group_apply(struct consumer_group *g, int64_t now)
             g->committed += group_leads(g) && e.type == RAFT_NORMAL &&
                             (!group_lead_is_lost(&g->lead) || c->index <= g->led_to);
             g->since_bytes += e.data.len;
-            committed_advance(c, &e);
+            c->at++;
         }
         if (g->stopped)
             return;

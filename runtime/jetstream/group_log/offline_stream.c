@@ -100,7 +100,7 @@ static enum store_rc feed_stream(struct stream_group *g, struct raft_log_reader 
         rc = files_rc(raft_log_reader_next(log));
         if (rc != STORE_OK)
             return rc;
-        stream_group_committed(g, log->index, log->entries.list, log->count);
+        stream_group_committed(g, log->index, log->entries.list, log->count, NULL);
         rc = drain(g);
     }
     return rc;

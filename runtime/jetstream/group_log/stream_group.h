@@ -132,8 +132,12 @@ void stream_group_free(struct stream_group *);
 
 /* ---- inputs from the Raft group (struct raft_upper) ---- */
 
-/* Queue a copy of the committed entries of one index, or of a snapshot, and call sink.wake. */
-void stream_group_committed(struct stream_group *, uint64_t index, const struct raft_entry *, size_t count);
+struct body;
+
+/* Queue the committed entries of one index, or a copy of a snapshot, and call sink.wake. The group shares
+ * `buffer`, which holds the entries' data (raft/shared_buffer.h), or copies them if that is NULL. */
+void stream_group_committed(struct stream_group *, uint64_t index, const struct raft_entry *, size_t count,
+                            struct body *buffer);
 void stream_group_state(struct stream_group *, uint64_t index, slice snapshot);
 /* Returns true if the first thing to apply is a snapshot that ends after the stream's messages, and then
  * drops all that is queued. Such a snapshot removes what later messages have replaced, before they are

@@ -15,9 +15,9 @@
 /* ---- from the raft group ---- */
 
 void stream_group_committed(struct stream_group *g, uint64_t index, const struct raft_entry *entries,
-                            size_t count)
+                            size_t count, struct body *buffer)
 {
-    if (!committed_add(&g->log, index, entries, count))
+    if (!committed_add(&g->log, index, entries, count, buffer))
         group_stop(g, STREAM_GROUP_BROKEN, "out of memory for committed entries");
     g->sink.wake(g->sink.ctx);
 }
@@ -53,8 +53,7 @@ bool stream_group_drop_later_state(struct stream_group *g)
     struct stream_state_head h;
     slice blocks;
     if (c == NULL || !c->is_state || g->processed > 0 || g->has_state || group_state(g).msgs == 0 ||
-        entry_read_state(slice_make(c->bytes, c->len), &g->room, &h, &blocks) != ENTRY_OK ||
-        h.last <= group_state(g).last)
+        entry_read_state(c->state, &g->room, &h, &blocks) != ENTRY_OK || h.last <= group_state(g).last)
         return false;
     while (g->log.first != NULL)
         committed_drop(&g->log);
@@ -480,9 +479,9 @@ void group_resume(struct stream_group *g)
 /* Policy entries alone do not call for a first snapshot: every new stream would pay for one. */
 static bool has_more_than_removals(const struct committed *c)
 {
-    struct raft_entry e;
-    for (size_t at = c->at; committed_entry_at(c, &at, &e);) {
-        if (e.type != RAFT_NORMAL || e.data.len == 0 || e.data.ptr[0] != ENTRY_REMOVE)
+    for (size_t i = c->at; i < c->count; i++) {
+        const struct raft_entry *e = &c->entries[i];
+        if (e->type != RAFT_NORMAL || e->data.len == 0 || e->data.ptr[0] != ENTRY_REMOVE)
             return true;
     }
     return false;
@@ -493,7 +492,7 @@ static bool take_committed(struct stream_group *g, struct committed *c, int64_t 
 {
     struct raft_entry e;
     if (c->is_state) {
-        bool done = take_state(g, c->index, slice_make(c->bytes, c->len), false, now);
+        bool done = take_state(g, c->index, c->state, false, now);
         store_commit(stream_store(g->stream)); /* the log that had what is not written yet has gone */
         g->has_state = true;
         g->saved_failed = g->failed;
@@ -503,17 +502,17 @@ static bool take_committed(struct stream_group *g, struct committed *c, int64_t 
         group_report(g);
         g->has_state = group_draft(g, now); /* Without the snapshot, a restart has more to do. */
     }
-    if (c->len == 0) /* a new leader */
+    if (c->count == 0) /* a new leader */
         drop_batch(g);
     while (!is_held(g) && committed_entry(c, &e)) {
         if (turn_is_overdue() || awaits_disk(g, c) || !take_typed(g, c->index, &e, now))
             return false;
-        committed_advance(c, &e);
+        c->at++;
         group_resume(g);
         g->since_bytes += e.data.len;
         *budget -= *budget > 0;
     }
-    return c->at == c->len && !is_held(g);
+    return c->at == c->count && !is_held(g);
 }
 
 void stream_group_delayed(struct stream_group *g, uint64_t index)

@@ -6,6 +6,7 @@
 #include "account/accounts.h"
 #include "base/container_of.h"
 #include "base/memory_budget.h"
+#include "raft/shared_buffer.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -15,6 +16,8 @@
 #define LETTERS_BYTES ((size_t)512 << 20)
 
 #define BACKLOG_MIN 64 /* letters */
+
+#define SHARED_MIN 16384 /* An outbox copies a smaller message faster than it shares it. */
 
 #define NONE UINT32_MAX
 
@@ -116,13 +119,22 @@ static void wire_subscribe(void *ctx, struct raft_group *g, slice subject, bool 
         drop(w, g, subject);
 }
 
-void js_wire_publish(struct js_wire *w, struct account *a, slice subject, slice reply, slice body)
+/* `buffer` holds the body and CRLF, or is NULL. */
+static void publish(struct js_wire *w, struct account *a, slice subject, slice reply, slice body,
+                    struct body *buffer)
 {
     struct origin from = {.from = FROM_INTERNAL, .self = &w->box, .no_echo = true};
     struct message_sizes sizes;
-    struct message m = {.subject = subject, .reply = reply, .data = body};
+    struct message m = {
+        .subject = subject, .reply = reply, .hdr = slice_first(body, 0), .data = body, .body = buffer};
+    assert(buffer == NULL || (body.ptr == buffer->bytes && body.len + 2 == buffer->len));
     message_sizes(&m, &sizes);
     delivery_publish(w->delivery, &from, a, &m);
+}
+
+void js_wire_publish(struct js_wire *w, struct account *a, slice subject, slice reply, slice body)
+{
+    publish(w, a, subject, reply, body, NULL);
 }
 
 static bool is_meta(const struct js_wire *w, const struct raft_group *g)
@@ -135,7 +147,8 @@ static void wire_send(void *ctx, struct raft_group *g, slice subject, slice repl
     struct js_wire *w = ctx;
     if (is_meta(w, g))
         js_identity_precede(w->cluster, subject);
-    js_wire_publish(w, js_wire_account(w, g), subject, reply, body);
+    struct body *buffer = body.len >= SHARED_MIN ? raft_node_buffer(raft_group_node(g)) : NULL;
+    publish(w, js_wire_account(w, g), subject, reply, body, buffer);
 }
 
 static void forget_offline(struct js_wire *w, const struct raft_group *g)
@@ -175,7 +188,8 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
         js_cluster_look_now(w->cluster);
     if (e != NULL && e->sub != NULL && slice_eq(sub_subject(e->sub), l->subject) &&
         (!is_meta(w, e->group) || js_identity_admits(w->cluster, l)))
-        raft_node_message(raft_group_node(e->group), raft_group_now(e->group), l->subject, l->reply, l->data);
+        raft_node_shared_message(raft_group_node(e->group), raft_group_now(e->group), l->subject, l->reply,
+                                 l->data, l->body);
     return true;
 }
 

@@ -34,15 +34,15 @@ enum store_rc __wrap_consumer_state_decode(struct consumer_state *s, slice bytes
 }
 
 void __real_stream_group_committed(struct stream_group *g, uint64_t index, const struct raft_entry *entries,
-                                   size_t count);
+                                   size_t count, struct body *buffer);
 void __wrap_stream_group_committed(struct stream_group *g, uint64_t index, const struct raft_entry *entries,
-                                   size_t count);
+                                   size_t count, struct body *buffer);
 void __wrap_stream_group_committed(struct stream_group *g, uint64_t index, const struct raft_entry *entries,
-                                   size_t count)
+                                   size_t count, struct body *buffer)
 {
     static unsigned calls;
     bool missed = bug == ENTRY_MISSED && count > 0 && ++calls % 100 == 0;
-    __real_stream_group_committed(g, index, entries, missed ? count - 1 : count);
+    __real_stream_group_committed(g, index, entries, missed ? count - 1 : count, buffer);
 }
 
 static void test_ids_forgotten(void)

@@ -170,7 +170,7 @@ static void send(void *ctx, slice subject, slice reply, slice body)
 static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft_entry *entries, size_t count)
 {
     (void)term;
-    stream_group_committed(((struct group_server *)ctx)->group, index, entries, count);
+    stream_group_committed(((struct group_server *)ctx)->group, index, entries, count, NULL);
 }
 
 static void on_snapshot(void *ctx, uint64_t index, slice data)

@@ -10,6 +10,7 @@
 #include "store/format/hash.h"
 #include "store/sync_mode.h"
 #include "tier/members.h"
+#include "raft/shared_buffer.h"
 
 #include <errno.h>
 
@@ -160,7 +161,8 @@ static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft
         if (entries[i].type == RAFT_NORMAL || entries[i].type == RAFT_SNAPSHOT)
             replica_note_served(r);
     }
-    stream_group_committed(r->engine, index, entries, count);
+    stream_group_committed(r->engine, index, entries, count,
+                           raft_node_buffer(raft_group_node(r->member.group)));
 }
 
 static void on_state(void *ctx, uint64_t index, slice data)

@@ -274,7 +274,7 @@ static inline void give(struct world *w, struct replica *r, size_t from, size_t 
         size_t n = 0;
         for (; i < to && w->log[i].index == index; i++)
             list[n++] = (struct raft_entry){w->log[i].type, buf_view(&w->log[i].data)};
-        stream_group_committed(r->group, index, list, n);
+        stream_group_committed(r->group, index, list, n, NULL);
     }
 }
 
@@ -298,7 +298,7 @@ static inline void choose(struct world *w, int leader, uint64_t term)
     for (int k = 0; k < REPLICAS; k++) {
         if (k != leader)
             stream_group_on_leader_change(w->replicas[k].group, false, 0);
-        stream_group_committed(w->replicas[k].group, w->index, NULL, 0);
+        stream_group_committed(w->replicas[k].group, w->index, NULL, 0, NULL);
     }
     turns(w);
     stream_group_on_leader_change(w->replicas[leader].group, true, term);

@@ -202,7 +202,7 @@ static void fill(struct world *w, int count)
     entry_put_range(&b, 1, 0);
     const struct raft_entry e = {RAFT_NORMAL, buf_view(&b)};
     for (int i = 0; i < count; i++)
-        stream_group_committed(w->replicas[1].group, ++w->index, &e, 1);
+        stream_group_committed(w->replicas[1].group, ++w->index, &e, 1, NULL);
     for (int i = 0; i < 20; i++)
         turns(w);
     buf_free(&b);
