@@ -193,10 +193,9 @@ static int file_append(struct raft_log *base, slice body, int64_t wall_ns)
         return rc;
     b = last_block(l);
     /* The record is encoded in the buffer that the journal will get. */
-    struct byte_buf *run = l->port != NULL ? log_runs_tail(&l->fresh, b->file, b->number, b->size) : NULL;
-    uint8_t *rec = l->port == NULL ? scratch(l, (size_t)size)
-                   : run != NULL   ? buf_room(run, (size_t)size)
-                                   : NULL;
+    struct byte_buf *run =
+        l->port != NULL ? log_runs_tail(&l->fresh, b->file, b->number, b->size, (size_t)size) : NULL;
+    uint8_t *rec = l->port == NULL ? scratch(l, (size_t)size) : run != NULL ? run->ptr + run->len : NULL;
     if (rec == NULL)
         return -ENOMEM;
     record_encode_message(rec, &b->sums, base->last + 1, wall_ns, SLICE_EMPTY, SLICE_EMPTY, body);

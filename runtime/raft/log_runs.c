@@ -5,7 +5,11 @@
 
 /* Memory that a run keeps for the next one of its place. */
 #define KEPT 512
+/* A run of this length is followed by another one instead of growing, which would copy it. */
+#define LONG_RUN ((size_t)16 << 10)
+#define NEXT_RUN ((size_t)64 << 10) /* the least room of that one */
 
+/* Returns the last run of the block, or NULL. */
 static struct log_run *find(const struct log_runs *r, uint32_t block)
 {
     for (size_t i = r->count; i-- > 0;) {
@@ -36,52 +40,49 @@ static struct log_run *push(struct log_runs *r, struct storage_file *file, uint3
     return run;
 }
 
-struct byte_buf *log_runs_tail(struct log_runs *r, struct storage_file *file, uint32_t block, uint64_t at)
+struct byte_buf *log_runs_tail(struct log_runs *r, struct storage_file *file, uint32_t block, uint64_t at,
+                               size_t size)
 {
     struct log_run *run = find(r, block);
-    if (run == NULL)
+    assert(run == NULL || run->at + run->bytes.len == at);
+    bool is_full = run != NULL && run->bytes.len >= LONG_RUN && run->bytes.cap - run->bytes.len < size;
+    if (run == NULL || is_full)
         run = push(r, file, block, at);
-    if (run == NULL)
-        return NULL;
-    assert(run->at + run->bytes.len == at);
-    /* A buffer that grows copies all earlier entries, and leaves free pages of sizes that nobody needs. */
-    if (run->bytes.ptr == NULL && buf_room(&run->bytes, r->expected) == NULL)
+    if (run == NULL || buf_room(&run->bytes, is_full && size < NEXT_RUN ? NEXT_RUN : size) == NULL)
         return NULL;
     return &run->bytes;
 }
 
+static void remove_run(struct log_runs *r, struct log_run *run)
+{
+    storage_file_release(run->file);
+    buf_free(&run->bytes);
+    struct log_run *last = &r->runs[--r->count];
+    memmove(run, run + 1, (size_t)(last - run) * sizeof *run);
+    *last = (struct log_run){0};
+}
+
 int log_runs_cut(struct log_runs *r, struct storage_file *file, uint32_t block, uint64_t size)
 {
-    struct log_run *run = find(r, block);
+    struct log_run *run;
+    while ((run = find(r, block)) != NULL && run->at > size)
+        remove_run(r, run);
     if (run == NULL)
         return push(r, file, block, size) == NULL ? -ENOMEM : 0;
-    if (size < run->at) {
-        run->at = size;
-        run->bytes.len = 0;
-    } else if (size - run->at < run->bytes.len) {
+    if (size - run->at < run->bytes.len)
         run->bytes.len = (size_t)(size - run->at);
-    }
     return 0;
 }
 
 void log_runs_drop(struct log_runs *r, uint32_t block)
 {
-    struct log_run *run = find(r, block);
-    if (run == NULL)
-        return;
-    storage_file_release(run->file);
-    struct log_run gone = *run, *last = &r->runs[r->count - 1];
-    memmove(run, run + 1, (size_t)(last - run) * sizeof *run);
-    *last = gone; /* with its buffer, for another one */
-    r->count--;
+    for (struct log_run *run; (run = find(r, block)) != NULL;)
+        remove_run(r, run);
 }
 
 void log_runs_clear(struct log_runs *r)
 {
-    r->expected -= r->expected / 8;
     for (size_t i = 0; i < r->count; i++) {
-        if (r->runs[i].bytes.len > r->expected)
-            r->expected = r->runs[i].bytes.len;
         storage_file_release(r->runs[i].file);
         if (r->runs[i].bytes.cap > KEPT || r->runs[i].bytes.failed)
             buf_free(&r->runs[i].bytes);

@@ -1,6 +1,7 @@
 /* log_runs.h: what has become of a log's blocks since the last sync, as the journal is to hear of it.
  *
- * At most one run a block: the block was cut (or ended) at `at`, and has got these bytes since. Played again
+ * A run says that the block was cut (or ended) at `at`, and has got these bytes since. A block has several
+ * consecutive runs if they do not fit one buffer. Played again
  * in order the runs of all syncs make the blocks what they were at the last one (replay.h). Owner: the log's
  * thread, but for the runs that the storage has, which nobody changes. */
 #ifndef RAFT_LOG_RUNS_H
@@ -19,12 +20,12 @@ struct log_run {
 struct log_runs {
     struct log_run *runs;
     size_t count, cap;
-    size_t expected; /* the bytes of recent runs, with which the next buffer begins */
 };
 
-/* Returns the buffer to which the caller appends the block's bytes from `at` on, or NULL on allocation
- * failure. */
-struct byte_buf *log_runs_tail(struct log_runs *r, struct storage_file *file, uint32_t block, uint64_t at);
+/* Returns the buffer to which the caller appends the block's bytes from `at` on. It has room for `size`
+ * bytes. Returns NULL on allocation failure. */
+struct byte_buf *log_runs_tail(struct log_runs *r, struct storage_file *file, uint32_t block, uint64_t at,
+                               size_t size);
 /* It was cut to `size`. -ENOMEM. */
 int log_runs_cut(struct log_runs *r, struct storage_file *file, uint32_t block, uint64_t size);
 /* It is gone. */

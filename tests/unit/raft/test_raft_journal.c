@@ -19,6 +19,7 @@ struct server {
     struct storage *storage;
     struct storage_port *port;
     uint64_t journal_bytes;
+    uint64_t block_size; /* of the logs */
 };
 
 /* A group's part of it: what a node does (node.c), without the engine. */
@@ -65,6 +66,7 @@ static void server_up(struct server *s)
 static void server_new(struct server *s, uint64_t seed, uint64_t journal_bytes)
 {
     s->journal_bytes = journal_bytes;
+    s->block_size = BLOCK;
     s->sched = sched_new(seed);
     s->sim = sim_disk_new(s->sched);
     s->disk = sim_disk_base(s->sim);
@@ -101,7 +103,7 @@ static void group_open(struct group *g, struct server *s, unsigned number, uint6
     struct raft_log_files c = {.disk = s->disk,
                                .dir = g->dir,
                                .group = SLICE_LIT("group"),
-                               .block_size = BLOCK,
+                               .block_size = s->block_size,
                                .base = base,
                                .keys = encrypted ? &keys : NULL,
                                .port = s->port,
@@ -381,9 +383,65 @@ static void peers_that_change_twice_before_a_sync(void)
     server_free(&s);
 }
 
+static slice large_body_of(uint64_t index, unsigned attempt)
+{
+    static uint8_t bytes[100000];
+    size_t len = 1 + (index * 7919 + attempt * UINT64_C(104729)) % (attempt % 2 == 0 ? sizeof bytes : 9000);
+    memset(bytes, (int)((index * 7 + attempt) % 256), len);
+    return slice_make(bytes, len);
+}
+
+/* One sync then has several runs for a block, and a truncation or compaction removes some of them. */
+static void large_entries_of_one_sync_survive_in_the_journal(void)
+{
+    size_t most_writes = 0;
+    for (uint64_t seed = 1; seed <= 40; seed++) {
+        struct server s;
+        struct group g;
+        struct model m = {.first = 1};
+        server_new(&s, seed, 0);
+        s.block_size = 400000;
+        group_open(&g, &s, 0, 0, seed % 2 == 0);
+        for (unsigned step = 1; step <= 40; step++) {
+            if (sched_below(s.sched, 6) == 0) {
+                m.last -= sched_below(s.sched, 1 + (m.last < 5 ? m.last : 5));
+                CU_ASSERT_EQUAL(raft_log_truncate(g.log, m.last), 0);
+            } else {
+                m.attempt[++m.last] = step;
+                CU_ASSERT_EQUAL(raft_log_append(g.log, large_body_of(m.last, step), 1), 0);
+            }
+            if (step == 39 && seed % 3 == 0) {
+                m.first = m.last * 3 / 4 + 1;
+                CU_ASSERT_EQUAL(raft_log_compact(g.log, m.first - 1), 0);
+            }
+            if (step % 20 == 0)
+                CU_ASSERT_EQUAL(group_sync(&g), 0);
+        }
+        most_writes = g.job.write_count > most_writes ? g.job.write_count : most_writes;
+        sim_disk_crash(s.sim);
+        group_close(&g);
+        server_down(&s);
+        sim_disk_start(s.sim);
+        server_up(&s);
+        group_open(&g, &s, 0, m.first - 1, seed % 2 == 0);
+        CU_ASSERT_EQUAL_FATAL(g.log->last, m.last);
+        for (uint64_t i = m.first; i <= m.last; i++) {
+            slice body;
+            CU_ASSERT_EQUAL_FATAL(raft_log_read(g.log, i, &body), 0);
+            CU_ASSERT(slice_eq(body, large_body_of(i, m.attempt[i])));
+        }
+        group_close(&g);
+        server_free(&s);
+    }
+    CU_ASSERT(most_writes > 6); /* Twenty entries lie in at most four blocks. */
+}
+
 static const struct unit_test tests[] = {
-    UNIT_TEST(peers_that_change_twice_before_a_sync),         UNIT_TEST(many_new_groups_take_one_sync),
-    UNIT_TEST(a_synced_entry_survives_in_the_journal),        UNIT_TEST(no_promise_is_alone),
+    UNIT_TEST(large_entries_of_one_sync_survive_in_the_journal),
+    UNIT_TEST(peers_that_change_twice_before_a_sync),
+    UNIT_TEST(many_new_groups_take_one_sync),
+    UNIT_TEST(a_synced_entry_survives_in_the_journal),
+    UNIT_TEST(no_promise_is_alone),
     UNIT_TEST(the_blocks_of_a_busy_log_never_reach_the_disk),
 };
 

@@ -1,7 +1,7 @@
 /* A node with its files: a group of one, which leads itself, on a simulated disk. */
 #include "raft/files.h"
 #include "raft/log.h"
-#include "raft/node.h"
+#include "raft/shared_buffer.h"
 #include "raft/wire.h"
 #include "sim/sched.h"
 #include "sim/sim_disk.h"
@@ -28,6 +28,8 @@ struct host {
     unsigned sends;
     char subject[64];
     size_t reply_len, body_len;
+    struct body *sent, *handed; /* references to the last buffers that the node has shared */
+    slice data;                 /* of the last entry in `handed` */
 };
 
 /* ---- what the node tells ---- */
@@ -39,6 +41,16 @@ static void on_subscribe(void *ctx, slice subject, bool on)
     (void)on;
 }
 
+static bool keep_buffer(const struct host *h, struct body **kept)
+{
+    struct body *buffer = raft_node_buffer(h->node);
+    if (buffer != NULL) {
+        body_drop(*kept);
+        *kept = body_ref(buffer);
+    }
+    return buffer != NULL;
+}
+
 static void on_send(void *ctx, slice subject, slice reply, slice body)
 {
     struct host *h = ctx;
@@ -46,13 +58,17 @@ static void on_send(void *ctx, slice subject, slice reply, slice body)
     snprintf(h->subject, sizeof h->subject, "%.*s", (int)subject.len, (const char *)subject.ptr);
     h->reply_len = reply.len;
     h->body_len = body.len;
+    if (keep_buffer(h, &h->sent))
+        CU_ASSERT(body.ptr == h->sent->bytes &&
+                  slice_eq_str(slice_make(body.ptr + body.len, h->sent->len - body.len), "\r\n"));
 }
 
 static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft_entry *entries, size_t count)
 {
     struct host *h = ctx;
     (void)term;
-    (void)entries;
+    if (count > 0 && keep_buffer(h, &h->handed))
+        h->data = entries[count - 1].data;
     h->in_turn = h->in_turn && index == h->applied + 1;
     h->applied = index;
     h->entries += count;
@@ -147,6 +163,8 @@ static struct host *host_new(void)
 static void host_free(struct host *h)
 {
     raft_node_close(h->node);
+    body_drop(h->sent);
+    body_drop(h->handed);
     sim_disk_free(h->disk);
     sched_free(h->s);
     free(h);
@@ -429,6 +447,55 @@ static void what_was_just_appended_is_not_read_again(void)
     host_free(h);
 }
 
+static void a_leader_sends_and_hands_up_one_buffer(void)
+{
+    static uint8_t large[2 << 20];
+    struct host *h = host_new();
+    host_start(h, false, false);
+    lead(h);
+    memset(large, 'x', sizeof large);
+    const struct raft_entry entries[] = {{RAFT_NORMAL, SLICE_LIT("one")},
+                                         {RAFT_NORMAL, {large, sizeof large}}};
+    const struct raft_event e = {.type = RAFT_EV_PROPOSE, .now = h->now, .entries = entries, .count = 2};
+    CU_ASSERT_EQUAL(raft_node_event(h->node, &e, NULL), RAFT_OK);
+    settle(h);
+    CU_ASSERT_FATAL(h->sent != NULL && h->handed == h->sent);
+    CU_ASSERT(raft_node_buffer(h->node) == NULL);
+    CU_ASSERT_EQUAL(atomic_load(&h->sent->refs), 2); /* Both are the host's. */
+    CU_ASSERT(slice_eq(h->data, entries[1].data));
+    host_free(h);
+}
+
+/* A live message ends with one zero byte. One from a catch-up ends with a term, which the log must not get.
+ */
+static void a_follower_keeps_the_received_buffer_if_the_log_stores_those_bytes(void)
+{
+    const slice endings[] = {{(const uint8_t *)"\0", 1}, SLICE_LIT("\1"), SLICE_EMPTY};
+    for (size_t i = 0; i < sizeof endings / sizeof *endings; i++) {
+        struct host *h = host_new();
+        h->learner = true;
+        host_start(h, false, false);
+        const struct raft_entry entry = {RAFT_NORMAL, SLICE_LIT("one")};
+        const struct raft_msg m = {
+            .type = RAFT_MSG_APPEND,
+            .append = {.leader = raft_id_of(leader_id), .term = 1, .entries = &entry, .count = 1}};
+        struct body *buffer = body_new(256);
+        size_t len = raft_wire_encode(&m, buffer->bytes, buffer->len) - 1;
+        memcpy(buffer->bytes + len, slice_ptr(endings[i]), endings[i].len);
+        CU_ASSERT(raft_node_shared_message(h->node, h->now, SLICE_LIT("$NRG.AE." GROUP),
+                                           SLICE_LIT("$NRG.R.abcdefgh"),
+                                           slice_make(buffer->bytes, len + endings[i].len), buffer));
+        settle(h);
+        hear(h, 1, 1, (struct raft_entry){RAFT_NORMAL, SLICE_LIT("two")});
+        CU_ASSERT_FATAL(h->applied == 1 && h->handed != NULL);
+        CU_ASSERT(slice_eq(h->data, entry.data) && h->data.ptr[h->data.len] == 0);
+        CU_ASSERT_EQUAL(h->handed == buffer, i == 0);
+        CU_ASSERT_EQUAL(atomic_load(&buffer->refs), i == 0 ? 2 : 1);
+        body_drop(buffer);
+        host_free(h);
+    }
+}
+
 /* ---- drafts ---- */
 
 static void on_wake(void *ctx)
@@ -617,6 +684,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(nothing_is_handed_up_behind_an_entry_that_can_not_be_read),
     UNIT_TEST(who_became_a_member_is_no_learner_after_a_restart),
     UNIT_TEST(what_was_just_appended_is_not_read_again),
+    UNIT_TEST(a_leader_sends_and_hands_up_one_buffer),
+    UNIT_TEST(a_follower_keeps_the_received_buffer_if_the_log_stores_those_bytes),
     UNIT_TEST(a_draft_takes_the_place_of_the_log_when_the_storage_has_written_it),
     UNIT_TEST(a_draft_that_fails_or_is_overtaken_changes_nothing),
     UNIT_TEST(a_power_cut_leaves_the_draft_or_the_log),
