@@ -475,6 +475,9 @@ static void a_follower_keeps_the_received_buffer_if_the_log_stores_those_bytes(v
         struct host *h = host_new();
         h->learner = true;
         host_start(h, false, false);
+        raft_node_event(h->node, &(struct raft_event){.type = RAFT_EV_LEARNER, .now = h->now}, NULL);
+        raft_node_event(h->node, &(struct raft_event){.type = RAFT_EV_NETWORK, .now = h->now, .on = true},
+                        NULL);
         const struct raft_entry entry = {RAFT_NORMAL, SLICE_LIT("one")};
         const struct raft_msg m = {
             .type = RAFT_MSG_APPEND,
