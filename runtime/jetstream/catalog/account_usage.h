@@ -19,9 +19,13 @@
 enum { USAGE_ALL = 0, USAGE_TIERS = JS_REPLICAS_MAX + 1, USAGE_KINDS = 2 /* enum store_kind */ };
 
 struct account_usage {
-    _Atomic int64_t local[USAGE_TIERS][USAGE_KINDS];
+    /* This server's share is the sum of what its streams had when they were opened, and all other changes. */
+    _Atomic int64_t opened[USAGE_TIERS][USAGE_KINDS], changed[USAGE_TIERS][USAGE_KINDS];
     /* USAGE_ALL includes the bytes that servers report without a tier. */
     _Atomic int64_t remote[USAGE_TIERS][USAGE_KINDS];
+    /* The growth of the streams that have no replica here, from account_usage_follow. */
+    _Atomic int64_t grown_elsewhere[USAGE_TIERS][USAGE_KINDS];
+    uint64_t elsewhere[USAGE_TIERS][USAGE_KINDS]; /* [API loop] their size, as far as that has followed it */
     /* The limit that applies to a stream with that many replicas. USAGE_ALL has the sum, for monitoring. */
     _Atomic int64_t limit[USAGE_TIERS][USAGE_KINDS];
     atomic_bool tiered;
@@ -38,6 +42,8 @@ static inline unsigned usage_tier(int64_t replicas)
 void account_usage_set_limits(struct account_usage *, const struct meta_limits *);
 /* Adds `bytes`, which may be negative, to this server's share of a tier. */
 void account_usage_add(struct account_usage *, unsigned tier, enum store_kind, int64_t bytes);
+/* Does the same for the bytes that a stream has when it is opened. They are no growth. */
+void account_usage_add_opened(struct account_usage *, unsigned tier, enum store_kind, int64_t bytes);
 /* Checks whether every replica of a stream in that tier may store `bytes` more. Returns JS_OK,
  * JS_ERR_ACCOUNT_RESOURCES_EXCEEDED, or JS_ERR_NO_LIMITS if the account has no such tier. */
 enum js_error account_usage_check(const struct account_usage *, unsigned tier, enum store_kind,
@@ -55,6 +61,40 @@ int64_t account_usage_limit(const struct account_usage *, enum store_kind);
 /* Returns the bytes that each replica of a stream in this tier may still add, and sets *limit to the most
  * that one may have. *limit is 0 if there is no such limit. */
 uint64_t account_usage_room(const struct account_usage *, unsigned tier, enum store_kind, uint64_t *limit);
+
+/* Returns the bytes that count toward that limit, which they may exceed. */
+uint64_t account_usage_toward_limit(const struct account_usage *, unsigned tier, enum store_kind);
+
+/* ---- growth ----
+ *
+ * The usage also rises when nothing has grown: a stream opens, a report arrives late, or a member fetches its
+ * replicas again. These counters leave that out, and in doubt count too little. Only the difference between
+ * two readings has a meaning. */
+
+struct usage_growth {
+    int64_t here;     /* on this server */
+    int64_t on_peers; /* of the replicated streams here, and of all streams that have no replica here */
+    int64_t in_quota; /* of account_usage_toward_limit */
+    unsigned quota;   /* not 0; readings of `in_quota` can be compared only if this is equal */
+};
+/* Reads the counters without one stream of that tier, which has `bytes` on this server. */
+struct usage_growth account_usage_growth(const struct account_usage *, unsigned tier, enum store_kind,
+                                         int64_t bytes);
+
+/* What is remembered of one member's reports. It begins zeroed. */
+struct usage_history {
+    struct usage_seen {
+        bool has_reported;
+        uint64_t bytes;      /* in its last report */
+        uint64_t peak;       /* the most in any report, less what the replicated streams have lost since */
+        uint64_t replicated; /* the bytes of those streams here, at its last report */
+    } of[USAGE_TIERS][USAGE_KINDS];
+};
+/* [API loop] Updates the counters when `sender`, which is one of `members`, reports `now` bytes. Only what
+ * exceeds its peak can be growth, and nothing in its first report. */
+void account_usage_follow(struct account_usage *, unsigned tier, enum store_kind,
+                          struct usage_history *sender, uint64_t now, struct usage_history *const *members,
+                          size_t count);
 
 /* Returns a + b, or INT64_MAX if that is less. */
 static inline uint64_t usage_sum(uint64_t a, uint64_t b)

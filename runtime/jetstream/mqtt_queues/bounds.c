@@ -310,6 +310,11 @@ static uint64_t increase(uint64_t before, uint64_t now)
     return now > before ? now - before : 0;
 }
 
+static uint64_t rise(int64_t before, int64_t now)
+{
+    return now > before ? (uint64_t)(now - before) : 0;
+}
+
 /* Returns the bytes that the stream keeps because its own account has not taken their room. It may keep its
  * claim, less what the account's other streams have added since. So other accounts, other programs and a
  * lowered limit cost it nothing, and it may grow as far as it could without the growth of other accounts.
@@ -323,12 +328,16 @@ static uint64_t kept_from_others(const struct queues *t, struct queues_room room
     const struct queues_relief *r = &t->term.relief;
     if (room.foreign > room.own + stream_bytes(t) + room.free)
         return UINT64_MAX;
-    if (!room.is_disk && room.free == 0 && r->claim + r->claimed_in.own + r->claimed_in.foreign >= room.limit)
+    /* `own` alone also rises when the server learns of old bytes, and `growth` when a tier takes new ones. */
+    bool is_comparable = room.quota == r->claimed_in.quota;
+    uint64_t added = increase(r->claimed_in.own, room.own), grown = rise(r->claimed_in.growth, room.growth);
+    uint64_t here = grown < added ? grown : added,
+             own_before = r->claimed_in.own + (is_comparable ? added - here : 0);
+    if (!room.is_disk && room.free == 0 && r->claim + own_before + r->claimed_in.foreign >= room.limit)
         return UINT64_MAX;
-    if (room.is_account != r->claimed_in.is_account)
+    if (!is_comparable)
         return r->claim;
-    uint64_t here = increase(r->claimed_in.own, room.own),
-             there = is_remote ? increase(r->claimed_in.own_elsewhere, room.own_elsewhere) : 0;
+    uint64_t there = is_remote ? rise(r->claimed_in.growth_on_peers, room.growth_on_peers) : 0;
     return increase(here > there ? here : there, r->claim + increase(r->claimed_in.foreign, room.foreign));
 }
 
@@ -368,7 +377,7 @@ void queues_begin_claim(struct queues *t)
 static void note_claim(struct queues_relief *r, struct queues_room room, uint64_t bytes)
 {
     bool is_renewed = bytes <= r->allowance || !r->has_claim,
-         is_comparable = r->has_claim && room.is_account == r->claimed_in.is_account;
+         is_comparable = r->has_claim && room.quota == r->claimed_in.quota;
     if (is_comparable && is_tight(room) && r->claimed_in.foreign < room.foreign)
         room.foreign = r->claimed_in.foreign;
     if (bytes <= r->allowance || (!r->has_claim && bytes < r->claim))
@@ -376,6 +385,17 @@ static void note_claim(struct queues_relief *r, struct queues_room room, uint64_
     if (is_renewed || !is_comparable)
         r->claimed_in = room;
     r->has_claim = true;
+}
+
+/* Returns the smallest share that dropping messages can make the stream fit. A member with a smaller one, as
+ * after its limit was lowered, would be full without the account's growth too. It stops following instead. */
+static struct queues_share share_in_reach(const struct queues *t, struct queues_room room, uint64_t bytes)
+{
+    const struct queues_relief *r = &t->term.relief;
+    uint64_t kept = t->term.limits.give_way_to_all ? 0
+                    : r->has_claim                 ? kept_from_others(t, room, true)
+                                                   : r->claim;
+    return t->sink.smallest_share(t->sink.ctx, kept < bytes ? kept : bytes);
 }
 
 void queues_relieve(struct queues *t)
@@ -394,7 +414,7 @@ void queues_relieve(struct queues *t)
     uint64_t bytes = stream_bytes(t),
              usable = room.is_disk || bytes + room.free < room.limit ? bytes + room.free : room.limit;
     uint64_t here = allowance_of((struct queues_share){room.limit, usable});
-    const struct queues_share smallest = t->sink.smallest_share(t->sink.ctx);
+    const struct queues_share smallest = share_in_reach(t, room, bytes);
     uint64_t allowance = here < allowance_of(smallest) ? here : allowance_of(smallest);
     if (t->now >= r->measure_at || allowance > r->allowance)
         r->allowance = allowance;

@@ -25,12 +25,13 @@ struct queue_limits {
 /* The storage limit that is nearest, and the bytes that one replica may still add. Limit 0: there is none. */
 struct queues_room {
     uint64_t limit, free;
-    bool is_disk;    /* the disk is the limit, and gets the space of removed messages back only later */
-    bool is_account; /* the account's quota is the limit */
+    bool is_disk;   /* the disk is the limit, and gets the space of removed messages back only later */
+    unsigned quota; /* which of the account's quotas is the limit; 0: none */
     /* The bytes that count toward the limit, of the account's other streams and of other accounts. */
     uint64_t own, foreign;
-    /* The bytes of the account's other streams on other servers, no newer than those servers' shares. */
-    uint64_t own_elsewhere;
+    /* Counters that follow the growth of the account's other streams: toward the limit, and on the other
+     * replicas' servers. The second is no newer than those servers' shares. */
+    int64_t growth, growth_on_peers;
 };
 
 /* A server's storage limit, and what its other streams leave of that. Limit 0: nothing is known. */
@@ -45,8 +46,8 @@ struct queues_sink {
     /* Sends a delivery. Returns false, and sends nothing, if the way to the inbox is congested. */
     bool (*deliver)(void *ctx, slice inbox, const struct stream_message *);
     struct queues_room (*room)(void *ctx);
-    /* Returns the smallest share among the servers of the stream's replicas. */
-    struct queues_share (*smallest_share)(void *ctx);
+    /* Returns the smallest share with at least so many usable bytes among the servers of the replicas. */
+    struct queues_share (*smallest_share)(void *ctx, uint64_t at_least);
     /* Returns whether all servers of the JetStream domain know queues. */
     bool (*is_supported)(void *ctx);
     /* Returns the name of a running server that has announced no support, valid in this turn; or an empty

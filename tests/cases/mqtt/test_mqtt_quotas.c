@@ -22,7 +22,7 @@ static void start(unsigned size, const char *mqtt, const char *limits)
             snprintf(cluster, sizeof cluster,
                      "cluster { name: c, listen: \"10.0.0.%u:6222\", routes: [\"nats://10.0.0.%u:6222\"] }",
                      count + 1, count == 0 ? 2u : 1u);
-        add_server(mqtt, "%s%s", limits, cluster);
+        add_server(mqtt, "server_tags: [t%u]\n%s%s", count + 1, limits, cluster);
         memcpy(configs[count - 1], config, sizeof config);
     }
     sim_server_run(servers[0], 15 * SECOND);
@@ -237,18 +237,23 @@ static void restart_all(void)
     sim_server_run(servers[0], 20 * SECOND);
 }
 
-/* Lets another program leave so many bytes of each disk. The restart makes the servers measure them. */
+/* Lets another program leave so many bytes of a server's disk. */
+static void fill_disk(unsigned server, uint64_t bytes)
+{
+    struct disk *disk = sim_disk_base(sim_server_disk(servers[server]));
+    struct disk_file *f;
+    uint64_t space, total;
+    NEED(disk_space(disk, "/data", &space, &total) >= 0 && space > bytes);
+    NEED(disk_open(disk, "/data/junk", DISK_WRITE | DISK_CREATE, &f) >= 0);
+    NEED(disk_reserve(f, space - bytes) >= 0);
+    disk_close(f);
+}
+
+/* Fills each disk. The restart makes the servers measure them. */
 static void leave_free(uint64_t bytes)
 {
-    for (unsigned i = 0; i < count; i++) {
-        struct disk *disk = sim_disk_base(sim_server_disk(servers[i]));
-        struct disk_file *f;
-        uint64_t space, total;
-        NEED(disk_space(disk, "/data", &space, &total) >= 0 && space > bytes);
-        NEED(disk_open(disk, "/data/junk", DISK_WRITE | DISK_CREATE, &f) >= 0);
-        NEED(disk_reserve(f, space - bytes) >= 0);
-        disk_close(f);
-    }
+    for (unsigned i = 0; i < count; i++)
+        fill_disk(i, bytes);
     restart_all();
 }
 
@@ -287,6 +292,255 @@ static void records_leave_a_quarter_of_the_headroom(void)
     end();
 }
 
+/* ---- clusters whose account has other streams ---- */
+
+enum { QUEUED = 40, REPLICATED = 20, SINGLE = 10 }; /* messages; together they take about 3430K */
+
+static void store_in(const char *stream, unsigned messages)
+{
+    static const uint8_t payload[PAYLOAD];
+    struct sim_client *c = sim_client_new(servers[0], true);
+    for (unsigned i = 0; i < messages; i++) {
+        sim_client_send(c, "PUB %s %d\r\n", stream, PAYLOAD);
+        sim_client_put(c, slice_make(payload, PAYLOAD));
+        sim_client_send(c, "\r\n");
+        sim_server_run(servers[0], SECOND / 4);
+    }
+    sim_client_close(c);
+}
+
+/* The first server leads the queue, all have the stream R, and only the third has the stream S. */
+static void start_and_grow(const char *limits)
+{
+    start(3, "", limits);
+    fill_queue(QUEUED, 1);
+    NEED(api_says("$JS.API.STREAM.CREATE.R", "{\"name\":\"R\",\"num_replicas\":3}", "did_create"));
+    NEED(api_says("$JS.API.STREAM.CREATE.S", "{\"name\":\"S\",\"placement\":{\"tags\":[\"t3\"]}}",
+                  "did_create"));
+    move_leader("$MQTT_msgs", 0);
+    store_in("S", SINGLE);
+    store_in("R", REPLICATED);
+}
+
+/* Also waits for the servers' statistics. */
+static void start_with_streams(const char *limits)
+{
+    start_and_grow(limits);
+    sim_server_run(servers[0], 15 * SECOND);
+}
+
+/* Changes the limit in a server's configuration, which is the first value that ends in K. */
+static void set_limit(unsigned server, const char *value)
+{
+    memcpy(strchr(configs[server], 'K') - (sizeof LIMIT - 2), value, sizeof LIMIT - 1);
+}
+
+static void restart(unsigned server)
+{
+    sim_server_end(servers[server], SIM_END_STOP);
+    sim_server_again(servers[server], configs[server]);
+    sim_server_run(servers[0], 5 * SECOND);
+}
+
+static void reload_limit(const char *value)
+{
+    for (unsigned i = 0; i < count; i++) {
+        set_limit(i, value);
+        NEED(sim_server_reload(servers[i], configs[i]));
+    }
+    sim_server_run(servers[0], 5 * SECOND);
+}
+
+/* Waits until every server has repeated its reports. */
+static void expect_all_and_end(unsigned messages)
+{
+    sim_server_run(servers[0], 45 * SECOND);
+    CU_ASSERT_FALSE(has_logged("has dropped"));
+    CU_ASSERT_EQUAL(drain(log_in(0, 's', true)), messages);
+    end();
+}
+
+/* The limits are too small for the queue, for all streams together, and for the third server's last tenth. */
+static void a_rolling_restart_with_a_lower_limit_costs_no_message(void)
+{
+    static const char *const limits[] = {"01500K", "02700K", "03600K"};
+    for (unsigned kind = 0; kind < 6; kind++) {
+        start_and_grow(SMALL_SERVER);
+        for (unsigned i = 0; i < count; i++) {
+            unsigned server = kind < 3 ? i : count - 1 - i;
+            set_limit(server, limits[kind % 3]);
+            restart(server);
+        }
+        expect_all_and_end(QUEUED);
+    }
+}
+
+/* The leader stays, and has yet to see the growth in the statistics of the other member. */
+static void growth_before_a_limit_is_lowered_costs_no_message(void)
+{
+    for (unsigned delay = 0; delay < 10; delay += 5) { /* The statistics come every ten seconds. */
+        start_with_streams(SMALL_SERVER);
+        sim_server_run(servers[0], delay * SECOND);
+        store_in("R", 16);
+        set_limit(2, "04400K");
+        restart(2);
+        expect_all_and_end(QUEUED);
+    }
+}
+
+/* It has no report of the account's usage from the others yet. */
+static void a_leader_that_has_just_started_takes_no_old_stream_for_growth(void)
+{
+    for (unsigned server = 0; server < 2; server++) {
+        start_with_streams(SMALL_SERVER);
+        set_limit(2, "03600K");
+        restart(2);
+        restart(server);
+        move_leader("$MQTT_msgs", server);
+        expect_all_and_end(QUEUED);
+    }
+}
+
+static void a_member_that_is_too_small_costs_no_message_while_the_account_grows(void)
+{
+    start_with_streams(SMALL_SERVER);
+    set_limit(1, "02000K");
+    restart(1);
+    struct sim_client *c = log_in(0, 'p', true);
+    for (unsigned i = 0; i < 20; i++) {
+        publish(c, TO("t", 1), 'x', PAYLOAD);
+        store_in("R", 2);
+        sim_server_run(servers[0], SECOND);
+    }
+    expect_all_and_end(QUEUED + 20);
+}
+
+static void publishers_are_refused_when_most_members_are_too_small(void)
+{
+    start_with_streams(SMALL_SERVER);
+    for (unsigned i = 1; i < count; i++) {
+        set_limit(i, "02000K");
+        restart(i);
+    }
+    struct sim_client *c = log_in(0, 'p', true);
+    publish(c, TO("t", 1), 'x', PAYLOAD); /* A follower tolerates 64 KiB. */
+    publish(c, TO("t", 1), 'x', PAYLOAD);
+    sim_server_run(servers[0], 2 * SECOND);
+    CU_ASSERT(is_refused(SLICE_LIT("\x32\6\0\1t\0\1m"), c));
+    expect_all_and_end(QUEUED + 2);
+}
+
+static void a_smaller_member_that_fetches_its_replicas_costs_no_message(void)
+{
+    for (unsigned kind = 0; kind < 2; kind++) {
+        start_with_streams(SMALL_SERVER);
+        set_limit(1, kind == 0 ? "02700K" : "03100K");
+        sim_server_end(servers[1], SIM_END_STOP);
+        sim_server_wipe(servers[1]);
+        sim_server_again(servers[1], configs[1]);
+        expect_all_and_end(QUEUED);
+    }
+}
+
+static void a_member_with_a_full_disk_costs_no_message(void)
+{
+    for (unsigned server = 0; server < 2; server++) {
+        start_with_streams(SMALL_SERVER);
+        sim_disk_limit(sim_server_disk(servers[server]), 40 << 20, 0);
+        fill_disk(server, 5 << 19);
+        restart(server);
+        store_in("R", 10);
+        restart(2);
+        expect_all_and_end(QUEUED);
+    }
+}
+
+/* After a kill, a job recovers a stream of that size while the others serve. */
+static void a_stream_that_opens_late_costs_no_message(void)
+{
+    for (unsigned size = 1; size <= 3; size += 2) {
+        unsigned last = size - 1;
+        start(size, "", SMALL_SERVER);
+        fill_queue(400, 1);
+        NEED(api_says("$JS.API.STREAM.CREATE.S",
+                      size == 1 ? "{\"name\":\"S\"}" : "{\"name\":\"S\",\"placement\":{\"tags\":[\"t3\"]}}",
+                      "did_create"));
+        sim_server_run(servers[0], 200 * SECOND);
+        store_in("S", 360);
+        for (unsigned i = 0; i < count; i++) {
+            set_limit(i, "39000K");
+            sim_server_end(servers[i], i == last ? SIM_END_KILL : SIM_END_STOP);
+        }
+        for (unsigned i = 0; i < count; i++)
+            sim_server_again(servers[i], configs[i]);
+        sim_server_stall(servers[last], SIM_STALL_JOBS);
+        sim_server_run(servers[0], 20 * SECOND);
+        sim_server_stall(servers[last], SIM_STALL_NONE);
+        expect_all_and_end(400);
+    }
+}
+
+/* The account has about 9330K on all servers together. */
+static void the_late_report_of_a_member_costs_no_message_under_a_lowered_quota(void)
+{
+    for (unsigned kind = 0; kind < 2; kind++) {
+        start_with_streams(SMALL_ACCOUNT);
+        reload_limit(kind == 0 ? "09200K" : "09700K");
+        sim_server_end(servers[2], SIM_END_STOP);
+        restart(0);
+        restart(1);
+        sim_server_run(servers[0], 15 * SECOND);
+        sim_server_again(servers[2], configs[2]);
+        expect_all_and_end(QUEUED);
+    }
+}
+
+static void raising_a_quota_that_stays_too_low_costs_no_message(void)
+{
+    start_with_streams(SMALL_ACCOUNT);
+    reload_limit("03000K");
+    move_leader("$MQTT_msgs", 1);
+    sim_server_run(servers[0], 5 * SECOND);
+    reload_limit("08000K");
+    expect_all_and_end(QUEUED);
+}
+
+/* The member that is down goes on counting with the copy that it has reported last. */
+static void growth_under_a_lowered_quota_displaces_only_its_own_size(void)
+{
+    start_with_streams(SMALL_ACCOUNT);
+    reload_limit("10200K");
+    sim_server_end(servers[1], SIM_END_STOP);
+    sim_server_run(servers[0], 10 * SECOND);
+    store_in("S", 6); /* That is as much as two messages with three replicas. */
+    sim_server_run(servers[0], 45 * SECOND);
+    unsigned kept = drain(log_in(0, 's', true));
+    CU_ASSERT(kept >= QUEUED - 3 && kept < QUEUED);
+    end();
+}
+
+static void a_stream_on_another_member_still_gets_room(void)
+{
+    for (unsigned kind = 0; kind < 2; kind++) {
+        start_with_streams(kind == 0 ? SMALL_SERVER : SMALL_ACCOUNT);
+        NEED(api_says("$JS.API.STREAM.DELETE.R", "", "\"success\":true"));
+        for (unsigned i = 0; i < count; i++) {
+            set_limit(i, kind == 0 ? "02900K" : "07400K");
+            restart(i);
+        }
+        move_leader("$MQTT_msgs", 0);
+        sim_server_run(servers[0], 45 * SECOND);
+        CU_ASSERT_FALSE(has_logged("has dropped"));
+        for (unsigned i = 0; i < (kind == 0 ? 14 : 24); i++) { /* That is more than is free. */
+            store_in("S", 1);
+            sim_server_run(servers[0], 4 * SECOND);
+        }
+        CU_ASSERT(api_says("$JS.API.STREAM.INFO.S", "", kind == 0 ? "\"messages\":24," : "\"messages\":34,"));
+        CU_ASSERT(has_logged("has dropped"));
+        end();
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(clients_log_in_and_drain_an_account_above_its_quota),
     UNIT_TEST(clients_log_in_and_drain_a_server_that_is_over_16_mib_above_its_limit),
@@ -297,6 +551,18 @@ static const struct unit_test tests[] = {
     UNIT_TEST(qos2_drains_in_both_forms),
     UNIT_TEST(only_existing_sessions_go_on_when_the_records_exceed_the_limit),
     UNIT_TEST(records_grow_by_at_most_4_mib_above_the_limit),
+    UNIT_TEST(a_rolling_restart_with_a_lower_limit_costs_no_message),
+    UNIT_TEST(growth_before_a_limit_is_lowered_costs_no_message),
+    UNIT_TEST(a_leader_that_has_just_started_takes_no_old_stream_for_growth),
+    UNIT_TEST(a_member_that_is_too_small_costs_no_message_while_the_account_grows),
+    UNIT_TEST(publishers_are_refused_when_most_members_are_too_small),
+    UNIT_TEST(a_smaller_member_that_fetches_its_replicas_costs_no_message),
+    UNIT_TEST(a_member_with_a_full_disk_costs_no_message),
+    UNIT_TEST(a_stream_that_opens_late_costs_no_message),
+    UNIT_TEST(the_late_report_of_a_member_costs_no_message_under_a_lowered_quota),
+    UNIT_TEST(raising_a_quota_that_stays_too_low_costs_no_message),
+    UNIT_TEST(growth_under_a_lowered_quota_displaces_only_its_own_size),
+    UNIT_TEST(a_stream_on_another_member_still_gets_room),
 };
 
 UNIT_MAIN("MQTT above a storage limit", tests)

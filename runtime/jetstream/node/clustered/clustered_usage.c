@@ -2,6 +2,7 @@
 
 #include "jetstream/node/clustered/clustered_api.h"
 #include "jetstream/node/clustered/clustered_meta.h"
+#include "jetstream/node/hosted/hosted_stream.h"
 
 #define STEP_NS (250 * NS_PER_MS)
 
@@ -15,6 +16,7 @@ enum {
 /* The latest report of one server about one account. */
 struct report {
     struct usage_report usage;
+    struct usage_history history;
     uint8_t key[]; /* in js_clustered.usages: "ACCOUNT.PEER", as in the report's subject */
 };
 
@@ -27,19 +29,41 @@ static struct raft_status members_of(const struct js_clustered *c)
     return meta != NULL ? js_group_state(meta) : (struct raft_status){.peers.count = 0};
 }
 
+static struct report *report_of(const struct js_clustered *c, slice account, const raft_id *member)
+{
+    char key[DISK_PATH_MAX];
+    snprintf(key, sizeof key, "%.*s.%.8s", ROOT_TEXT(account), (const char *)member);
+    return names_get(&c->usage->reports, slice_str(key));
+}
+
 /* Returns the sum of the members' reports about an account. */
 static struct usage_report sum_reports(const struct js_clustered *c, slice account)
 {
     const struct raft_status s = members_of(c);
     struct usage_report sum = {0};
-    char key[DISK_PATH_MAX];
     for (uint32_t i = 0; i < s.peers.count; i++) {
-        snprintf(key, sizeof key, "%.*s.%.8s", ROOT_TEXT(account), (const char *)&s.peers.ids[i]);
-        const struct report *r = names_get(&c->usage->reports, slice_str(key));
+        const struct report *r = report_of(c, account, &s.peers.ids[i]);
         if (r != NULL)
             usage_report_add(&sum, &r->usage);
     }
     return sum;
+}
+
+static void follow_growth(const struct js_clustered *c, struct js_account *a, struct report *latest)
+{
+    const struct raft_status s = members_of(c);
+    struct usage_history *members[RAFT_PEERS_MAX];
+    size_t count = 0;
+    for (uint32_t i = 0; i < s.peers.count && count < RAFT_PEERS_MAX; i++) {
+        struct report *r = report_of(c, a->account->name, &s.peers.ids[i]);
+        if (r != NULL)
+            members[count++] = &r->history;
+    }
+    for (unsigned tier = 0; tier < USAGE_TIERS; tier++) {
+        for (unsigned kind = 0; kind < USAGE_KINDS; kind++)
+            account_usage_follow(&a->usage, tier, kind, &latest->history, latest->usage.bytes[tier][kind],
+                                 members, count);
+    }
 }
 
 void js_clustered_usage_receive(struct js_clustered *c, slice subject, slice body)
@@ -61,15 +85,17 @@ void js_clustered_usage_receive(struct js_clustered *c, slice subject, slice bod
     struct report *r = names_get(&c->usage->reports, key);
     if (r == NULL) {
         if (c->usage->reports.count == REPORTS_MAX || !names_reserve(&c->usage->reports) ||
-            (r = malloc(sizeof *r + key.len)) == NULL)
+            (r = calloc(1, sizeof *r + key.len)) == NULL)
             return;
         (void)names_put(&c->usage->reports, slice_make(memcpy(r->key, key.ptr, key.len), key.len),
                         r); /* The room is reserved. */
     }
     r->usage = usage;
     struct js_account *a = js_account_find(c->node, slice_first(key, key.len - 9));
-    if (a != NULL)
-        usage_report_apply(&a->usage, sum_reports(c, a->account->name));
+    if (a == NULL)
+        return;
+    usage_report_apply(&a->usage, sum_reports(c, a->account->name));
+    follow_growth(c, a, r);
 }
 
 void js_clustered_usage_add(const struct js_clustered *c, slice account, unsigned tier, struct js_usage *to)
@@ -91,11 +117,26 @@ static bool is_due_again(struct js_account *a)
                                                account_usage_local(&a->usage, USAGE_ALL, STORE_MEMORY) > 0));
 }
 
+/* Returns whether the account's first report would lack streams that are still opening. The others would take
+ * those for growth. */
+static bool is_opening(const struct js_clustered *c, const struct js_account *a)
+{
+    static const uint8_t nothing[USAGE_REPORT_MAX];
+    if (memcmp(a->sent_usage, nothing, sizeof nothing) != 0)
+        return false;
+    for (size_t i = 0; i < a->streams.count; i++) {
+        const struct hosted_stream *h = a->streams.items[i].value;
+        if (h->state == HOSTED_STREAM_NEW || h->state == HOSTED_STREAM_PREPARED)
+            return true;
+    }
+    return !c->settled;
+}
+
 static void publish_report(struct js_clustered *c, struct js_account *a, bool new_round)
 {
     const struct meta_account *m = meta_account(c->node->meta, a->account->name);
     uint8_t body[USAGE_REPORT_MAX] = {0};
-    if (m == NULL)
+    if (m == NULL || (is_opening(c, a) && (a->usage_rounds += new_round) < REPEAT_ROUNDS))
         return;
     a->reports_tiers = a->reports_tiers || m->limits.tiered;
     size_t len = usage_report_write(body, &a->usage, m, a->reports_tiers);

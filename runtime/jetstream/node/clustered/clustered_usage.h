@@ -8,6 +8,8 @@
  *     with a limit on bytes      250 ms                         1.5 s (30 s while it stores nothing here)
  *     without                    1.5 s                          30 s
  *
+ * After a start, the first report waits up to 30 seconds for the account's streams to open.
+ *
  * Owner thread: the API loop, unless a comment names another. */
 #ifndef JETSTREAM_NODE_CLUSTERED_USAGE_H
 #define JETSTREAM_NODE_CLUSTERED_USAGE_H

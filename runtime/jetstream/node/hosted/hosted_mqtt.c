@@ -24,8 +24,9 @@ enum { SHARES_MAX = 8 };
 
 struct peer_share {
     raft_id id;
+    int64_t limit; /* the server's max_file_store */
     struct queues_share share;
-    uint64_t own_elsewhere; /* as in struct queues_room, when the share was sampled */
+    int64_t growth; /* usage_growth.on_peers when the share was sampled */
 };
 
 struct hosted_queues {
@@ -37,6 +38,7 @@ struct hosted_queues {
     /* The shares of the replicas' servers, when they were last updated, and the stream's size then. */
     struct peer_share shares[SHARES_MAX];
     int64_t sampled_at, sampled_bytes;
+    int64_t earlier_growth; /* that the shares had yet to show when a member returned or got another limit */
     /* On an edge server: the filters for which the hub is to send messages. */
     struct table wants;
     int64_t renew_at;
@@ -83,30 +85,48 @@ static uint64_t without(uint64_t bytes, int64_t part)
     return part <= 0 ? bytes : bytes > (uint64_t)part ? bytes - (uint64_t)part : 0;
 }
 
-/* Returns the bytes of the account's other streams on other servers, if each replica of this one has `bytes`.
- */
-static uint64_t own_elsewhere(const struct hosted_stream *h, int64_t bytes)
+/* Returns the bytes of the account's other streams on other servers. */
+static uint64_t own_elsewhere(const struct hosted_stream *h)
 {
     return without((uint64_t)atomic_load(&h->js_account->usage.remote[USAGE_ALL][STORE_FILE]),
-                   (stream_config(h->engine)->num_replicas - 1) * bytes);
+                   (stream_config(h->engine)->num_replicas - 1) * h->quota.bytes);
+}
+
+static struct usage_growth growth_of(const struct hosted_stream *h)
+{
+    const struct stream_config *c = stream_config(h->engine);
+    return account_usage_growth(&h->js_account->usage, usage_tier(c->num_replicas), c->storage,
+                                h->quota.is_extra ? 0 : h->quota.bytes);
+}
+
+/* Returns the part of the growth on other servers that all their shares include. */
+static int64_t shown_growth(const struct hosted_queues *q, int64_t growth)
+{
+    for (const struct peer_share *s = q->shares; s < q->shares + SHARES_MAX; s++)
+        growth = s->id != 0 && s->growth < growth ? s->growth : growth;
+    return growth;
 }
 
 /* Adds who has taken the room. `used` are the bytes of all streams on this server. */
 static struct queues_room with_usage(const struct hosted_stream *h, struct queues_room room, int64_t used)
 {
-    uint64_t all = used > 0 ? (uint64_t)used : 0,
-             own = account_usage_local(&h->js_account->usage, USAGE_ALL, stream_config(h->engine)->storage);
-    own = room.is_account ? room.limit - room.free
-          : own < all     ? own
-                          : all; /* A tier counts for the account. */
-    room.own = without(own, h->quota.bytes);
-    room.foreign = room.is_account ? 0 : all - own;
-    room.own_elsewhere = own_elsewhere(h, h->quota.bytes);
-    for (size_t i = 0; h->queues != NULL && i < SHARES_MAX; i++) {
-        const struct peer_share *s = &h->queues->shares[i];
-        if (s->id != 0 && s->own_elsewhere < room.own_elsewhere)
-            room.own_elsewhere = s->own_elsewhere;
+    const struct account_usage *u = &h->js_account->usage;
+    const struct stream_config *c = stream_config(h->engine);
+    const struct usage_growth growth = growth_of(h);
+    if (room.quota != 0) {
+        room.quota = growth.quota;
+        room.own =
+            without(account_usage_toward_limit(u, usage_tier(c->num_replicas), c->storage), h->quota.bytes);
+        room.growth = growth.in_quota;
+    } else {
+        uint64_t all = used > 0 ? (uint64_t)used : 0, own = account_usage_local(u, USAGE_ALL, c->storage);
+        own = own < all ? own : all; /* A tier counts for the account. */
+        room.own = without(own, h->quota.bytes);
+        room.foreign = all - own;
+        room.growth = growth.here;
     }
+    if (h->queues != NULL)
+        room.growth_on_peers = shown_growth(h->queues, growth.on_peers) - h->queues->earlier_growth;
     return room;
 }
 
@@ -121,7 +141,7 @@ static struct queues_room room(void *ctx)
     used -= memory ? 0 : tier_service_cached(n->options.tier); /* The tier's cache gives way. */
     struct queues_room server = {.limit = limit > 0 ? (uint64_t)limit : 0,
                                  .free = limit > used ? (uint64_t)(limit - used) : 0},
-                       account = {.is_account = true};
+                       account = {.quota = 1 /* with_usage finds out which */};
     account.free =
         account_usage_room(&h->js_account->usage, usage_tier(c->num_replicas), c->storage, &account.limit);
     const struct queues_room quota = nearer(account, server), disk = memory ? quota : room_on_disk(h);
@@ -141,26 +161,39 @@ static struct queues_share share_of(int64_t limit, int64_t used, int64_t own)
 }
 
 /* A peer's report includes its replica, so it is compared with this one when it arrives. With a tier it also
- * includes a cache of unknown size. */
+ * includes a cache of unknown size.
+ *
+ * What the account has added before a member got its limit has not taken that member's room. */
 static void sample_shares(struct hosted_stream *h, const struct raft_group *g, int64_t now)
 {
     struct hosted_queues *q = h->queues;
     const struct js_peers *peers = js_cluster_peers(h->shard->node->cluster);
     int64_t own = h->quota.bytes > q->sampled_bytes ? h->quota.bytes : q->sampled_bytes;
     bool was_watching = now - q->sampled_at < REPORT_FRESH;
+    int64_t growth = growth_of(h).on_peers, unshown = growth - shown_growth(q, growth);
+    bool has_new_limit = false;
     struct raft_status status;
     js_group_status(g, &status);
     for (size_t i = 0; i < SHARES_MAX; i++) {
         const struct js_peer *p = i < status.peers.count ? js_peers_find(peers, status.peers.ids[i]) : NULL;
         struct peer_share *s = &q->shares[i];
         bool counts = was_watching && p != NULL && p != peers->list && p->online;
-        if (counts && p->reported_at > q->sampled_at)
-            *s = (struct peer_share){p->id,
-                                     share_of(p->max_storage, p->has_tier ? 0 : (int64_t)p->storage, own),
-                                     own_elsewhere(h, own)};
-        else if (!counts || s->id != p->id)
-            *s = (struct peer_share){.id = counts ? p->id : 0, .own_elsewhere = own_elsewhere(h, own)};
+        if (!counts) {
+            *s = (struct peer_share){.id = 0};
+            continue;
+        }
+        bool is_new = s->id != p->id || s->limit != p->max_storage;
+        if (is_new)
+            *s = (struct peer_share){.id = p->id, .limit = p->max_storage};
+        if (p->reported_at > q->sampled_at) {
+            s->share = share_of(p->max_storage, p->has_tier ? 0 : (int64_t)p->storage, own);
+            s->growth = growth;
+        }
+        has_new_limit |= is_new;
     }
+    for (size_t i = 0; has_new_limit && i < SHARES_MAX; i++)
+        q->shares[i].growth = growth;
+    q->earlier_growth += has_new_limit ? unshown : 0;
     q->sampled_at = now;
     q->sampled_bytes = h->quota.bytes;
 }
@@ -173,7 +206,12 @@ static struct queues_share unless_crowded(const struct js_node *n, struct queues
     return is_crowded ? (struct queues_share){0, 0} : s;
 }
 
-static struct queues_share smallest_share(void *ctx)
+static struct queues_share smaller(struct queues_share least, struct queues_share s, uint64_t at_least)
+{
+    return s.limit > 0 && s.usable >= at_least && (least.limit == 0 || s.usable < least.usable) ? s : least;
+}
+
+static struct queues_share smallest_share(void *ctx, uint64_t at_least)
 {
     const struct hosted_stream *h = ctx;
     const struct js_node *n = h->shard->node;
@@ -182,15 +220,12 @@ static struct queues_share smallest_share(void *ctx)
     if (h->replica == NULL || c->storage == STORE_MEMORY)
         return (struct queues_share){0, 0};
     uint64_t own_here = without(account_usage_local(u, USAGE_ALL, STORE_FILE), h->quota.bytes);
-    struct queues_share least = unless_crowded(
-        n, share_of(n->max_storage, n->storage - tier_service_cached(n->options.tier), h->quota.bytes),
-        own_here);
-    for (size_t i = 0; i < SHARES_MAX; i++) {
-        const struct queues_share s =
-            unless_crowded(n, h->queues->shares[i].share, own_elsewhere(h, h->quota.bytes));
-        if (s.limit > 0 && (least.limit == 0 || s.usable < least.usable))
-            least = s;
-    }
+    const struct queues_share here =
+        share_of(n->max_storage, n->storage - tier_service_cached(n->options.tier), h->quota.bytes);
+    struct queues_share least =
+        smaller((struct queues_share){0, 0}, unless_crowded(n, here, own_here), at_least);
+    for (size_t i = 0; i < SHARES_MAX; i++)
+        least = smaller(least, unless_crowded(n, h->queues->shares[i].share, own_elsewhere(h)), at_least);
     return least;
 }
 

@@ -76,8 +76,9 @@ static bool server_has_room(void *ctx, bool replaces)
     struct js_node *n = h->shard->node;
     bool memory = in_memory(h);
     int64_t limit = limit_of(n, memory), used = usage_of(n, memory);
-    /* MQTT's streams have their own rules for a full server, which let clients log in and make room. */
-    if (h->quota.replicas_at_limit && !replaces && !slice_starts(slice_str(h->name), SLICE_LIT("$MQTT_")))
+    /* MQTT's other streams have their own rules for a full server, which let clients log in and make room. */
+    if (h->quota.replicas_at_limit && !replaces &&
+        (h->queues != NULL || !slice_starts(slice_str(h->name), SLICE_LIT("$MQTT_"))))
         return false;
     bool in_margin = replaces && memory_budget_pressure(n->options.env->memory) < MEMORY_EXHAUSTED;
     if (is_within(n, memory, used, limit))
@@ -104,20 +105,25 @@ static unsigned follow_tier(struct hosted_stream *h)
     return tier;
 }
 
+static inline void count_on_server(struct hosted_stream *h, int64_t bytes)
+{
+    struct js_node *n = h->shard->node;
+    h->quota.bytes += bytes;
+    int64_t before =
+        atomic_fetch_add_explicit(in_memory(h) ? &n->memory : &n->storage, bytes, memory_order_relaxed);
+    if (in_memory(h))
+        memory_budget_follow(n->options.env->memory, MEMORY_STREAMS, before, before + bytes);
+}
+
 /* What a stream removes while it opens was never counted: js_quota_count adds only what is left. */
 static void changed(void *ctx, int64_t bytes)
 {
     struct hosted_stream *h = ctx;
     if (!hosted_stream_is_open(h))
         return;
-    struct js_node *n = h->shard->node;
     if (!h->quota.is_extra)
         account_usage_add(&h->js_account->usage, follow_tier(h), stream_config(h->engine)->storage, bytes);
-    h->quota.bytes += bytes;
-    int64_t before =
-        atomic_fetch_add_explicit(in_memory(h) ? &n->memory : &n->storage, bytes, memory_order_relaxed);
-    if (in_memory(h))
-        memory_budget_follow(n->options.env->memory, MEMORY_STREAMS, before, before + bytes);
+    count_on_server(h, bytes);
 }
 
 static enum js_error check_overdraft(struct hosted_stream *h, int64_t bytes)
@@ -204,6 +210,13 @@ void js_quota_set_extra(struct hosted_stream *h, bool extra)
 void js_quota_count(struct hosted_stream *h, bool on)
 {
     JS_ASSERT_OWNER(h->shard);
-    const struct store_state st = hosted_store_state(h);
-    changed(h, on ? (int64_t)st.bytes : -h->quota.bytes);
+    if (!on) {
+        changed(h, -h->quota.bytes);
+        return;
+    }
+    int64_t bytes = (int64_t)hosted_store_state(h).bytes;
+    if (!h->quota.is_extra)
+        account_usage_add_opened(&h->js_account->usage, follow_tier(h), stream_config(h->engine)->storage,
+                                 bytes);
+    count_on_server(h, bytes);
 }
