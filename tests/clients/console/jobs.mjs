@@ -371,4 +371,20 @@ export async function deletions(user, site) {
     assert.equal(await site.ask('midge stream ls --all --names | grep -v MQTT'), 'DEAD\nJOBS\nORDERS\n');
 }
 
+/** The stream is created again while the dialog is open, so another message has that sequence. */
+export async function replacedMessage(user, site) {
+    const create = (text) => site.run(`midge stream add AGAIN --subjects again && midge pub -Jq again ${text}`);
+    await create('old');
+    await user.go('message', { stream: 'AGAIN', seq: '1' });
+    await user.click('Delete message');
+    await site.run('midge stream rm AGAIN --force');
+    await create('new');
+    await user.fill({ confirmation: 'AGAIN' });
+    await user.click('Delete');
+    await user.sees('no longer has this message', 'dialog');
+    await user.press('Escape');
+    assert.match(await site.ask('midge stream view AGAIN'), /new/);
+    await site.run('midge stream rm AGAIN --force');
+}
+
 export const JOBS = [streams, consumers, deadLetters, buckets, objects, messaging, mqtt, markup];

@@ -7,7 +7,7 @@ import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { certs, load, Peer, runAll } from '../peer.mjs';
-import { deletions, JOBS } from './jobs.mjs';
+import { deletions, JOBS, replacedMessage } from './jobs.mjs';
 import { Site, startConsole } from './site.mjs';
 import { shell, withUser } from './user.mjs';
 import { expectWarnings, LOGIN_REFUSED, PLAINTEXT, PLAIN_ERASE } from '../warnings.mjs';
@@ -24,7 +24,7 @@ async function jobsAndTheirCommands(user) {
     await user.visit(peer.console);
     await user.sees('No streams yet');
     await user.inspect('streams-empty');
-    for (const job of JOBS)
+    for (const job of [...JOBS, replacedMessage])
         await job(user, site);
     assert.equal(await shell(twin, STATE), await shell(peer, STATE));
     assert.equal(await shell(twin, 'midge object ls files --names'), await shell(peer, 'midge object ls files --names'));

@@ -161,6 +161,18 @@ export class JetStream {
     }
 
     /**
+     * Deletes a message that was read earlier. It reads the message again first, because a stream that was created
+     * again meanwhile has another one at that sequence.
+     * @param {string} stream
+     * @param {{ seq: bigint, time: string }} message
+     */
+    async deleteMessage(stream, { seq, time }) {
+        if ((await this.message(await this.streamInfo(stream), { seq }))?.time !== time)
+            throw new Error(`${stream} no longer has this message, so nothing was deleted.`);
+        await this.call(`STREAM.MSG.DELETE.${stream}`, { seq });
+    }
+
+    /**
      * Readers of buckets are often allowed only direct gets.
      * @param {string} stream
      * @param {object} query

@@ -16,6 +16,7 @@ const REDRIVE_TIMEOUT_MS = 15000;
  * @typedef {object} DeadLetter
  * @property {string} storedIn the dead-letter stream
  * @property {bigint} seq its sequence there
+ * @property {string} time when it was stored there
  * @property {string} stream
  * @property {string} consumer
  * @property {string} subject
@@ -28,7 +29,7 @@ const REDRIVE_TIMEOUT_MS = 15000;
 export function deadLetterOf(storedIn, message) {
     const [stream, consumer, subject = message.subject, reason = '', detail, deliveries] =
         ['Stream', 'Consumer', 'Subject', 'Reason', 'Detail', 'Deliveries'].map((part) => header(message, `Midge-Dead-Letter-${part}`));
-    return stream && consumer ? { storedIn, seq: message.seq, stream, consumer, subject, reason, detail, deliveries } : undefined;
+    return stream && consumer ? { storedIn, seq: message.seq, time: message.time, stream, consumer, subject, reason, detail, deliveries } : undefined;
 }
 
 /** @type {(letter: DeadLetter) => string} */
@@ -87,11 +88,11 @@ export function redriveAll(context, { stream_name: stream, name: consumer }, key
 }
 
 /** @type {(context: Context, letter: DeadLetter) => void} */
-export function discard({ js }, { storedIn, seq, subject }) {
+export function discard({ js }, { storedIn, seq, time, subject }) {
     confirm('Discard this dead letter', 'Discard', {
         destroys: { name: storedIn, warning: `This erases the dead letter of ${subject} from ${storedIn} for good. If it has stopped its key, release that key afterwards.` },
         command: js.command('stream rmm', [storedIn, seq], { force: true }),
-        run: () => js.call(`STREAM.MSG.DELETE.${storedIn}`, { seq }).then(() => 'The dead letter was discarded'),
+        run: () => js.deleteMessage(storedIn, { seq, time }).then(() => 'The dead letter was discarded'),
     });
 }
 

@@ -38,11 +38,11 @@ async function resolveStart({ js }, info, text) {
 }
 
 /** @type {(context: Context, stream: string, message: StoredMessage) => void} */
-function deleteMessage({ js }, stream, { seq }) {
+function deleteMessage({ js }, stream, { seq, time }) {
     confirm(`Delete message ${seq}`, 'Delete', {
         destroys: { name: stream, warning: `This erases the message from ${stream} for good.` },
         command: js.command('stream rmm', [stream, seq], { force: true }),
-        run: () => js.call(`STREAM.MSG.DELETE.${stream}`, { seq }).then(() => `Message ${seq} was deleted`),
+        run: () => js.deleteMessage(stream, { seq, time }).then(() => `Message ${seq} was deleted`),
     });
 }
 
