@@ -4,21 +4,21 @@
 
 #define NS_PER_S 1000000000
 
-/* (strftime and snprintf take ten times as long, and each connection has such texts.) */
-static inline char *put_digits(char *at, uint32_t n, int digits)
+/* Writes a number below 10,000. strftime and snprintf take ten times as long, and each connection and each
+ * direct get has such texts. */
+static inline char *put_four_digits(char *at, uint32_t n)
 {
-    int left = digits;
-    for (; left >= 2; left -= 2, n /= 100)
-        sink_pair((uint8_t *)at + left - 2, n % 100);
-    if (left > 0)
-        *at = (char)('0' + n % 10);
-    return at + digits;
+    sink_pair((uint8_t *)at, n / 100);
+    sink_pair((uint8_t *)at + 2, n % 100);
+    return at + 4;
 }
 
+/* No field of a valid time exceeds 99. */
 static char *put_field(char *at, char before, int n)
 {
     *at = before;
-    return put_digits(at + 1, (uint32_t)n, 2);
+    sink_pair((uint8_t *)at + 1, (uint32_t)n < 100 ? (uint32_t)n : 99);
+    return at + 3;
 }
 
 /* "Z", "+09:00" */
@@ -35,18 +35,20 @@ static char *put_zone(long seconds, char *at)
 slice time_text_tm(const struct tm *tm, int32_t nanos, char buf[TIME_TEXT_MAX])
 {
     int64_t year = (int64_t)tm->tm_year + 1900;
-    int digits = 4;
     buf[0] = '\0';
     if (year < 0 || year > 99999999)
         return slice_make(buf, 0);
-    for (int64_t more = year / 10000; more > 0; more /= 10)
-        digits++;
-    char *at = put_digits(buf, (uint32_t)year, digits);
+    struct sink high = {(uint8_t *)buf, 0};
+    if (year >= 10000)
+        sink_number(&high, (uint64_t)year / 10000);
+    char *at = put_four_digits(buf + high.len, (uint32_t)year % 10000);
     at = put_field(put_field(at, '-', tm->tm_mon + 1), '-', tm->tm_mday);
     at = put_field(put_field(put_field(at, 'T', tm->tm_hour), ':', tm->tm_min), ':', tm->tm_sec);
     if (nanos != 0) {
+        uint32_t tens = (uint32_t)nanos / 10;
         *at = '.';
-        at = put_digits(at + 1, (uint32_t)nanos, 9);
+        at = put_four_digits(put_four_digits(at + 1, tens / 10000 % 10000), tens % 10000);
+        *at++ = (char)('0' + (uint32_t)nanos % 10);
         while (at[-1] == '0')
             at--;
     }
@@ -81,22 +83,22 @@ static struct tm *in_utc(const time_t *seconds, struct tm *tm)
         YEARS_400 = 4 * YEARS_100 + 1
     };
     uint64_t since = (uint64_t)(*seconds + (int64_t)DAYS_TO_1970 * DAY);
-    int day = (int)(since / DAY), second = (int)(since % DAY);
-    int year = 1600 + day / YEARS_400 * 400;
+    unsigned day = (unsigned)(since / DAY), second = (unsigned)(since % DAY);
+    unsigned year = 1600 + day / YEARS_400 * 400;
     day %= YEARS_400;
-    int centuries = day / YEARS_100 < 3 ? day / YEARS_100 : 3;
+    unsigned centuries = day / YEARS_100 < 3 ? day / YEARS_100 : 3;
     day -= centuries * YEARS_100;
     year += centuries * 100 + day / YEARS_4 * 4;
     day %= YEARS_4;
-    int years = day / YEAR < 3 ? day / YEAR : 3;
+    unsigned years = day / YEAR < 3 ? day / YEAR : 3;
     day -= years * YEAR;
-    int month = (5 * day + 2) / 153; /* from March on, every five months have 153 days */
-    *tm = (struct tm){.tm_year = year + years + (month >= 10) - 1900,
-                      .tm_mon = (month + 2) % 12,
-                      .tm_mday = day - (153 * month + 2) / 5 + 1,
-                      .tm_hour = second / 3600,
-                      .tm_min = second / 60 % 60,
-                      .tm_sec = second % 60};
+    unsigned month = (5 * day + 2) / 153; /* from March on, every five months have 153 days */
+    *tm = (struct tm){.tm_year = (int)(year + years + (month >= 10)) - 1900,
+                      .tm_mon = (int)((month + 2) % 12),
+                      .tm_mday = (int)(day - (153 * month + 2) / 5 + 1),
+                      .tm_hour = (int)(second / 3600),
+                      .tm_min = (int)(second / 60 % 60),
+                      .tm_sec = (int)(second % 60)};
     return tm;
 }
 

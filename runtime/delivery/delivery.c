@@ -452,11 +452,10 @@ uint32_t delivery_cost(const struct sublist_result *r)
     return r->group_count + (r->plain_count < SPREAD_MIN ? r->plain_count : cost_of_fan_out(r));
 }
 
-static inline uint32_t deliver_all(struct delivery *d, struct origin *from, struct account *a,
-                                   struct message *m)
+static __attribute__((noinline)) uint32_t deliver_all(struct delivery *d, struct origin *from,
+                                                      struct account *a, struct message *m)
 {
     struct delivery_level *l = &d->levels[d->depth];
-    const struct payload before = payload_of(m);
     const uint64_t number = m->number;
     d->offers += delivery_cost(&l->result);
     if (l->result.group_count > 0)
@@ -469,8 +468,19 @@ static inline uint32_t deliver_all(struct delivery *d, struct origin *from, stru
     if (l->peers != NULL)
         n += peer_list_send(l->peers, d, from, a, m);
     m->number = number;
-    restore(m, &before);
     return n;
+}
+
+/* Most messages have one receiver, which is on this server: a reply, a consumer's delivery, or a publish to a
+ * stream. */
+static inline uint32_t deliver(struct delivery *d, struct origin *from, struct account *a, struct message *m)
+{
+    const struct sublist_result *r = &d->levels[d->depth].result;
+    if (r->plain_count != 1 || r->group_count > 0 || is_remote(r->plain[0]) || from->requeued ||
+        is_for_gateways(d->host, from))
+        return deliver_all(d, from, a, m);
+    d->offers++;
+    return hand_over(d, from, r->plain[0], m) == DELIVERY_YES;
 }
 
 bool delivery_send(struct delivery *d, struct origin *from, struct account *a, struct delivery_peer *to,
@@ -535,8 +545,8 @@ bool delivery_has_interest(struct delivery *d, const struct origin *from, struct
 }
 
 /* What is_wanted has found is in the level's result. */
-uint32_t delivery_publish_matched(struct delivery *d, struct origin *from, struct account *a,
-                                  struct message *m)
+static inline __attribute__((always_inline)) uint32_t publish_matched(struct delivery *d, struct origin *from,
+                                                                      struct account *a, struct message *m)
 {
     if (may_answer(d, m->subject)) {
         uint32_t n = answer(d, from, a, m);
@@ -545,16 +555,24 @@ uint32_t delivery_publish_matched(struct delivery *d, struct origin *from, struc
         match(d, a, m->subject);
     }
     struct account *before = d->account;
+    const struct payload payload = payload_of(m);
     d->account = a;
-    uint32_t n = deliver_all(d, from, a, m);
+    uint32_t n = deliver(d, from, a, m);
+    restore(m, &payload);
     d->account = before;
     return n;
+}
+
+uint32_t delivery_publish_matched(struct delivery *d, struct origin *from, struct account *a,
+                                  struct message *m)
+{
+    return publish_matched(d, from, a, m);
 }
 
 uint32_t delivery_publish(struct delivery *d, struct origin *from, struct account *a, struct message *m)
 {
     const struct share *share = m->share != NULL ? m->share : account_share(a); /* before the match */
-    return delivery_has_interest(d, from, a, share, m->subject) ? delivery_publish_matched(d, from, a, m) : 0;
+    return delivery_has_interest(d, from, a, share, m->subject) ? publish_matched(d, from, a, m) : 0;
 }
 
 uint32_t delivery_publish_inside(struct delivery *d, struct origin *from, struct account *a,

@@ -194,7 +194,7 @@ struct delivery_service {
     enum delivery_verdict (*take)(struct delivery_service *s, struct delivery *d, struct origin *from,
                                   struct message *m);
     bool traces; /* it adds its own trace events and takes trace-only messages (msg_trace_part_new) */
-    /* Optional: returns whether it has room for a run (run.h). Then `take_run` takes all its messages. */
+    /* Optional: returns whether it allows a run (run.h). `take_run` takes all of it; if NULL, `take` does. */
     bool (*takes_runs)(struct delivery_service *s);
     void (*take_run)(struct delivery_service *s, struct delivery *d, struct origin *from,
                      struct message_run run);

@@ -23,7 +23,8 @@ static size_t room_for(const struct message *m, const struct body *shared)
            (shared != NULL ? 0 : message_size(m));
 }
 
-static void write_letter(struct internal_msg *l, const struct message *m, struct body *shared)
+static inline __attribute__((always_inline)) void write_letter(struct internal_msg *l,
+                                                               const struct message *m, struct body *shared)
 {
     l->subject = m->subject;
     l->shown = m->shown;

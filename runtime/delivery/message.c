@@ -122,13 +122,15 @@ static inline uint8_t *put_short(uint8_t *p, slice s)
     return p + s.len;
 }
 
-/* Writes the frame of a small message whose payload is in one piece, as most are. */
-static inline __attribute__((always_inline)) void frame_small(const struct run_item *m, slice sid, bool hmsg,
-                                                              struct outbox *to, struct touched *t)
+/* Writes the frame of a small message, as most are. `before` has the headers if they are not part of the
+ * item's payload. */
+static inline __attribute__((always_inline)) void frame_small(const struct run_item *m, slice before,
+                                                              slice sid, bool hmsg, struct outbox *to,
+                                                              struct touched *t)
 {
     static const uint8_t verb[] = {'M', 'S', 'G', ' '};
     size_t room = sizeof "HMSG     \r\n\r\n" + m->subject.len + sid.len + m->reply.len +
-                  (hmsg ? m->hdr_text.len : 0) + m->size_text.len + m->payload.len;
+                  (hmsg ? m->hdr_text.len : 0) + m->size_text.len + before.len + m->payload.len;
     uint8_t *at = outbox_room(to, room), *p = at;
     if (at == NULL) {
         outbox_touch(to, t); /* as above */
@@ -152,23 +154,40 @@ static inline __attribute__((always_inline)) void frame_small(const struct run_i
     p = put_short(p, m->size_text);
     *p++ = '\r';
     *p++ = '\n';
-    p = put(p, m->payload);
+    p = put(put(p, before), m->payload);
     *p++ = '\r';
     *p++ = '\n';
     outbox_put(to, (size_t)(p - at), t);
     to->msgs++;
-    to->bytes += m->payload.len;
+    to->bytes += before.len + m->payload.len;
+}
+
+static __attribute__((noinline)) void frame_with_headers(struct message *m, slice sid, bool hmsg,
+                                                         struct outbox *to, struct touched *t)
+{
+    if (!hmsg || m->body != NULL || message_size(m) >= SHARE_MIN || m->blank_reply) {
+        frame(m, sid, hmsg, to, t);
+        return;
+    }
+    const struct run_item item = {.subject = message_shown(m),
+                                  .reply = m->reply,
+                                  .payload = m->data,
+                                  .size_text = m->size_text,
+                                  .hdr_text = m->hdr_text};
+    frame_small(&item, m->hdr, sid, true, to, t);
 }
 
 void message_frame(struct message *m, slice sid, bool hmsg, struct outbox *to, struct touched *t)
 {
-    if (m->hdr.len > 0 || m->body != NULL || m->data.len >= SHARE_MIN || hmsg || m->blank_reply) {
+    if (m->hdr.len > 0) {
+        frame_with_headers(m, sid, hmsg, to, t);
+    } else if (m->body != NULL || m->data.len >= SHARE_MIN || hmsg || m->blank_reply) {
         frame(m, sid, hmsg, to, t);
-        return;
+    } else {
+        const struct run_item item = {
+            .subject = message_shown(m), .reply = m->reply, .payload = m->data, .size_text = m->size_text};
+        frame_small(&item, SLICE_EMPTY, sid, false, to, t);
     }
-    const struct run_item item = {
-        .subject = message_shown(m), .reply = m->reply, .payload = m->data, .size_text = m->size_text};
-    frame_small(&item, sid, false, to, t);
 }
 
 void message_frame_run(struct message_run run, slice sid, bool headers, struct outbox *to, struct touched *t)
@@ -176,9 +195,9 @@ void message_frame_run(struct message_run run, slice sid, bool headers, struct o
     for (size_t i = 0; i < run.count && to->state == OUTBOX_OPEN; i++) {
         const struct run_item item = run.items[i]; /* The compiler knows that no frame overwrites a copy. */
         if (item.hdr_size == 0) {
-            frame_small(&item, sid, false, to, t);
+            frame_small(&item, SLICE_EMPTY, sid, false, to, t);
         } else if (headers) {
-            frame_small(&item, sid, true, to, t);
+            frame_small(&item, SLICE_EMPTY, sid, true, to, t);
         } else {
             struct message m = message_of_run(run, i);
             frame(&m, sid, false, to, t);

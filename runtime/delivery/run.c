@@ -132,6 +132,10 @@ static size_t offer(struct delivery *d, struct origin *from, struct sub *sub, st
         return d->ops[delivery_kind(sub)]->take_run(d, from, sub, run);
     struct delivery_service *service = (struct delivery_service *)sub->target;
     d->served = sub;
+    if (service->take_run == NULL) {
+        struct message m = message_of_run(run, 0);
+        return service->take(service, d, from, &m) == DELIVERY_YES;
+    }
     service->take_run(service, d, from, run);
     return run.count;
 }

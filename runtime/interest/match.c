@@ -235,16 +235,20 @@ static size_t count_tokens(slice s)
     if (s.len == 0 || s.ptr[0] == '.' || s.ptr[s.len - 1] == '.')
         return 0;
     size_t at = 0, tokens = 1;
-    for (; at + 8 < s.len; at += 8) {
-        uint64_t dots = dots_in(hash_load64(s.ptr + at));
-        if ((dots & dots_in(hash_load64(s.ptr + at + 1))) != 0)
+    uint64_t before = 0; /* 1 if the byte before `at` is a dot */
+    for (; at + 8 <= s.len; at += 8) {
+        uint64_t dots = dots_in(bytes_u64le(s.ptr + at));
+        if ((dots & (dots << 8 | before)) != 0)
             return 0;
+        before = dots >> 56;
         tokens += (size_t)(dots * 0x0101010101010101U >> 56); /* the sum of its bytes */
     }
     for (; at + 1 < s.len; at++) {
-        if (s.ptr[at] == '.' && s.ptr[at + 1] == '.')
+        if (s.ptr[at] != '.')
+            continue;
+        if (s.ptr[at - 1] == '.')
             return 0;
-        tokens += s.ptr[at] == '.';
+        tokens++;
     }
     return tokens;
 }

@@ -57,9 +57,11 @@ static enum delivery_verdict on_request(struct delivery_service *ingress, struct
                                         struct origin *from, struct message *m)
 {
     struct js_account *a = CONTAINER_OF(ingress, struct js_account, ingress);
+    if (!is_for_api(m->subject))
+        return DELIVERY_NO;
     struct codec_out json = js_out();
     bool has_none = !atomic_load(&a->has_jetstream);
-    if (!is_for_api(m->subject) || (has_none && uses_another(a)))
+    if (has_none && uses_another(a))
         return DELIVERY_NO;
     if (has_none && ledger_used(&a->account->leafnodes) > 0)
         return DELIVERY_YES; /* a server beyond a leaf connection may reply, so this one does not */
@@ -70,6 +72,14 @@ static enum delivery_verdict on_request(struct delivery_service *ingress, struct
     m->shown = shown;
     free(json.ptr);
     return v;
+}
+
+/* Direct gets match the API's subscription too, which must not keep them from forming runs. The API's own
+ * requests form none, because they are screened (api/screen.h). */
+static bool allows_runs(struct delivery_service *ingress)
+{
+    (void)ingress;
+    return true;
 }
 
 static bool read_request(struct internal_sub *box, const struct internal_msg *l)
@@ -263,7 +273,7 @@ static struct js_account *add(struct js_node *n, struct account *account)
         return NULL;
     }
     a->node = n;
-    a->ingress.take = on_request;
+    a->ingress = (struct delivery_service){.take = on_request, .takes_runs = allows_runs};
     a->account = account_ref(account);
     internal_sub_init(&a->box, n->api_shard->delivery, REQUESTS_MAX, REQUESTS_MAX_BYTES, read_request);
     a->next = n->accounts;

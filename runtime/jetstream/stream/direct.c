@@ -167,7 +167,8 @@ static bool send_message(struct stream *s, struct direct_get *g, const struct st
         header_put_number(out, "Nats-Num-Pending", g->pending);
         header_put_number(out, "Nats-Last-Sequence", g->last);
     }
-    codec_out_put(out, slice_str(stale_line(g)));
+    if (g->stale)
+        codec_out_put(out, slice_str(stale_line(g)));
     codec_headers_end(out);
     bool bare = g->request.no_hdr && g->request.multi_last.count == 0;
     if (!bare && !codec_out_ok(out)) {
@@ -392,9 +393,12 @@ static enum store_rc advance(struct stream *s, struct direct_get *g, size_t budg
 static void free_get(struct long_task *task)
 {
     struct direct_get *g = CONTAINER_OF(task, struct direct_get, task);
-    store_abandon(g->stream->store, &g->cursor);
-    expansion_free(&g->expansion);
-    js_document_free(&request_table, &g->request);
+    if (g->request.batch > 0)
+        store_abandon(g->stream->store, &g->cursor);
+    if (g->request.multi_last.count > 0)
+        expansion_free(&g->expansion);
+    if (g->request.memory != NULL)
+        js_document_free(&request_table, &g->request);
     free(g);
 }
 
@@ -435,12 +439,12 @@ static bool level_is_too_high(slice hdr)
 /* Why it is refused; NULL: it is not. */
 static const char *read_request(struct request *r, const struct stream_message *m, const slice *subject)
 {
-    struct js_failure why = {0};
-    if (level_is_too_high(m->hdr))
+    if (m->hdr.len > 0 && level_is_too_high(m->hdr))
         return "412 Required Api Level";
-    if (m->data.len == 0 && subject == NULL)
-        return "408 Empty Request";
-    if (m->data.len > 0 && !js_document_read(&request_table, r, m->data, false, &why))
+    if (m->data.len == 0)
+        return subject == NULL ? "408 Empty Request" : check_subject(r, *subject);
+    struct js_failure why = {0};
+    if (!js_document_read(&request_table, r, m->data, false, &why))
         return why.error == JS_ERR_INSUFFICIENT_RESOURCES ? "500 Out Of Memory" : "408 Malformed Request";
     return subject == NULL ? check_request(r) : check_subject(r, *subject);
 }
@@ -454,13 +458,12 @@ void stream_direct_get_as(struct stream *s, const struct stream_message *m, cons
                           enum get_freshness freshness, int64_t now)
 {
     size_t more = subject == NULL ? 0 : subject->len;
-    struct direct_get *g = m->reply.len == 0 ? NULL : calloc(1, sizeof(*g) + m->reply.len + more);
+    struct direct_get *g = m->reply.len == 0 ? NULL : malloc(sizeof(*g) + m->reply.len + more);
     if (g == NULL)
         return;
     stream_roll_back(s, now);
-    g->task = (struct long_task){.step = get_step, .cancel = free_get};
-    g->stream = s;
-    g->reply_len = m->reply.len;
+    *g = (struct direct_get){
+        .task = {.step = get_step, .cancel = free_get}, .stream = s, .reply_len = m->reply.len};
     memcpy(g->reply, m->reply.ptr, m->reply.len);
     const char *refused = read_request(&g->request, m, subject);
     if (refused == NULL && freshness == GET_REFUSED)

@@ -5,6 +5,7 @@
 #include "base/time_text.h"
 #include "codec/sink.h"
 
+#include <assert.h>
 #include <midge/headers.h>
 #include <midge/subject.h>
 
@@ -83,22 +84,30 @@ void header_put_number(struct codec_out *out, const char *name, uint64_t value)
     codec_headers_field(out, slice_str(name), sink_digits(digits, value));
 }
 
-static void time_field(struct codec_out *out, const char *name, int64_t ts)
-{
-    char text[TIME_TEXT_MAX];
-    codec_headers_field(out, slice_str(name), time_text_optional(ts, text));
-}
-
+/* Every direct get has these four fields, so they share one request for room. */
 void headers_of_copy(struct codec_out *out, slice stream, const struct store_msg *m)
 {
-    if (m->hdr.len > 2)
-        codec_out_put(out, slice_first(m->hdr, m->hdr.len - 2));
-    else
-        codec_headers_begin(out, 0, SLICE_EMPTY);
-    codec_headers_field(out, SLICE_LIT("Nats-Stream"), stream);
-    codec_headers_field(out, SLICE_LIT("Nats-Subject"), m->subject);
-    header_put_number(out, "Nats-Sequence", m->seq);
-    time_field(out, "Nats-Time-Stamp", m->ts);
+    uint8_t digits[20];
+    char text[TIME_TEXT_MAX];
+    const slice own = m->hdr.len > 2 ? slice_first(m->hdr, m->hdr.len - 2) : SLICE_LIT("NATS/1.0\r\n"),
+                seq = sink_digits(digits, m->seq), time = time_text_optional(m->ts, text);
+    const size_t names =
+        sizeof "Nats-Stream: \r\nNats-Subject: \r\nNats-Sequence: \r\nNats-Time-Stamp: \r\n" - 1;
+    const size_t size = own.len + names + stream.len + m->subject.len + seq.len + time.len;
+    struct sink s = {codec_out_room(out, size), 0};
+    if (s.out == NULL)
+        return;
+    sink_put(&s, own);
+    sink_lit(&s, "Nats-Stream: ");
+    sink_put(&s, stream);
+    sink_lit(&s, "\r\nNats-Subject: ");
+    sink_put(&s, m->subject);
+    sink_lit(&s, "\r\nNats-Sequence: ");
+    sink_put(&s, seq);
+    sink_lit(&s, "\r\nNats-Time-Stamp: ");
+    sink_put(&s, time);
+    sink_lit(&s, "\r\n");
+    assert(s.len == size);
 }
 
 void republish(struct stream *s, slice to, const struct store_msg *m, uint64_t last, uint64_t mark)
