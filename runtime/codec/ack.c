@@ -1,5 +1,6 @@
 /* ack.c: acknowledgements and the subjects that ask for them. */
-#include "codec/sink.h"
+#include "codec/ack_text.h"
+#include "codec/bytes.h"
 #include "codec/text_lex.h"
 
 /* White space as Go's TrimSpace has it for ASCII. */
@@ -81,42 +82,61 @@ static slice next_token(slice *subject)
 
 enum { DIGITS_MAX = 19 }; /* of an int64_t; so many cannot overflow a uint64_t */
 
-/* Takes the next token off the subject, but not the dot after it. Returns false unless it is a number that
- * fits an int64_t. */
-static bool take_number(slice *subject, uint64_t *value)
+/* Appends the eight bytes at `p` to the number if all are digits, as twice in each timestamp. */
+static inline bool take_eight_digits(const uint8_t *p, uint64_t *n)
 {
-    const uint8_t *p = subject->ptr;
-    size_t at = 0;
-    uint64_t n = 0;
-    while (at < subject->len && p[at] == '0')
-        at++;
-    size_t zeros = at;
-    for (unsigned digit; at < subject->len && (digit = p[at] - (unsigned)'0') <= 9; at++)
-        n = n * 10 + digit;
-    if (at == 0 || at - zeros > DIGITS_MAX || n > INT64_MAX || (at < subject->len && p[at] != '.'))
+    const uint64_t ones = 0x0101010101010101U;
+    uint64_t v = bytes_u64le(p) ^ ones * '0';
+    if (((v | (v + ones * (0x80 - 10))) & ones * 0x80) != 0)
         return false;
+    v = (v * 10 + (v >> 8)) & 0x00ff00ff00ff00ffU;   /* four numbers of two digits */
+    v = (v * 100 + (v >> 16)) & 0x0000ffff0000ffffU; /* two of four */
+    *n = *n * 100000000 + (uint32_t)(v * 10000 + (v >> 32));
+    return true;
+}
+
+/* Takes the next token off the subject, but not the dot after it. Returns false unless it is a number that
+ * fits an int64_t. `is_long` is only a hint. */
+static inline __attribute__((always_inline)) bool take_number(slice *subject, bool is_long, uint64_t *value)
+{
+    const uint8_t *start = subject->ptr, *end = start + subject->len, *p = start;
+    uint64_t n = 0;
+    while (is_long && end - p >= 8 && take_eight_digits(p, &n))
+        p += 8;
+    for (uint64_t digit; p < end && (digit = *p - (uint64_t)'0') <= 9; p++)
+        n = n * 10 + digit;
+    if (p == start || n > INT64_MAX || (p < end && *p != '.'))
+        return false;
+    for (; p - start > DIGITS_MAX; start++) {
+        if (*start != '0')
+            return false;
+    }
     *value = n;
-    *subject = slice_from(*subject, at);
+    *subject = slice_make(p, (size_t)(end - p));
+    return true;
+}
+
+/* Takes the dot that ends a number. */
+static inline bool take_dot(slice *subject)
+{
+    if (subject->len == 0)
+        return false;
+    *subject = slice_make(subject->ptr + 1, subject->len - 1);
     return true;
 }
 
 /* Reads the tokens from the stream's name on. Version 2 allows further tokens after them. */
 static bool read_reply(slice rest, struct codec_ack_reply *r)
 {
-    uint64_t numbers[5];
+    uint64_t timestamp;
     r->stream = next_token(&rest);
     r->consumer = next_token(&rest);
-    for (size_t i = 0; i < 5; i++) {
-        if (i > 0 && rest.len > 0)
-            rest = slice_from(rest, 1);
-        if (!take_number(&rest, &numbers[i]))
-            return false;
-    }
-    r->delivered = numbers[0];
-    r->stream_seq = numbers[1];
-    r->consumer_seq = numbers[2];
-    r->timestamp = (int64_t)numbers[3];
-    r->pending = numbers[4];
+    if (rest.len == 0 || !take_number(&rest, false, &r->delivered) || !take_dot(&rest) ||
+        !take_number(&rest, false, &r->stream_seq) || !take_dot(&rest) ||
+        !take_number(&rest, false, &r->consumer_seq) || !take_dot(&rest) ||
+        !take_number(&rest, true, &timestamp) || !take_dot(&rest) || !take_number(&rest, false, &r->pending))
+        return false;
+    r->timestamp = (int64_t)timestamp;
     return r->v2 || rest.len == 0;
 }
 
@@ -135,37 +155,17 @@ bool codec_ack_reply_read(slice subject, struct codec_ack_reply *r)
     return read_reply(subject, r);
 }
 
-#define NUMBERS_MAX (5 * sizeof ".18446744073709551615")
-
 static void put_reply(struct sink *s, const struct codec_ack_reply *r)
 {
-    sink_lit(s, "$JS.ACK.");
-    if (r->v2) {
-        sink_put(s, r->domain);
-        sink_byte(s, '.');
-        sink_put(s, r->account_hash);
-        sink_byte(s, '.');
-    }
-    sink_put(s, r->stream);
-    sink_byte(s, '.');
-    sink_put(s, r->consumer);
-    /* The numbers are written from the end, which needs no count of their digits. */
-    const uint64_t numbers[] = {r->delivered, r->stream_seq, r->consumer_seq, (uint64_t)r->timestamp,
-                                r->pending};
-    uint8_t text[NUMBERS_MAX];
-    size_t at = sizeof text;
-    for (size_t i = sizeof(numbers) / sizeof(numbers[0]); i-- > 0;) {
-        at -= sink_digits_in(text, at, numbers[i]).len;
-        text[--at] = '.';
-    }
-    sink_put(s, slice_make(text + at, sizeof text - at));
+    ack_put_names(s, r);
+    ack_put_numbers(s, r);
 }
 
 /* No subject of this account, stream and consumer is longer. */
 static size_t longest_reply(const struct codec_ack_reply *r)
 {
     return sizeof "$JS.ACK..." + r->domain.len + r->account_hash.len + r->stream.len + r->consumer.len +
-           NUMBERS_MAX;
+           ACK_NUMBERS_MAX;
 }
 
 size_t codec_ack_reply_encode(const struct codec_ack_reply *r, uint8_t *out, size_t cap)

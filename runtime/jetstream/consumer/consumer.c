@@ -263,9 +263,7 @@ static void check_inactive(struct consumer *c, int64_t now)
 
 static enum sent deliver(struct consumer *c, int64_t now, unsigned budget)
 {
-    enum sent sent = SENT_ELSE;
-    for (; budget > 0 && sent <= SENT_ELSE; budget--)
-        sent = send_next(c, now);
+    enum sent sent = send_batch(c, &budget, now);
     c->budget_spent = sent <= SENT_ELSE;
     if (c->budget_spent)
         make_ready(c);
@@ -399,6 +397,7 @@ struct consumer *consumer_new(const struct consumer_options *o, int64_t now)
     c->sink = o->sink;
     c->ctx = o->ctx;
     c->store = o->state;
+    c->state = consumer_store_state(o->state);
     c->config = o->config;
     c->created = o->created;
     c->stamp_offset = o->stream->wall_offset;

@@ -120,6 +120,7 @@ struct consumer {
     const struct consumer_sink *sink;
     void *ctx;
     struct consumer_store *store;
+    const struct consumer_state *state; /* of `store` */
     struct consumer_config config;
     struct consumer_settings settings; /* of `config` */
     int64_t created;
@@ -197,7 +198,7 @@ struct consumer {
 
 static inline const struct consumer_state *state_of(const struct consumer *c)
 {
-    return consumer_store_state(c->store);
+    return c->state;
 }
 static inline int64_t span(int64_t ns)
 {
@@ -331,7 +332,10 @@ enum store_rc lasts_load(struct consumer *, uint64_t through);
 bool lasts_continue(struct consumer *, int64_t now);
 void lasts_free(struct consumer *);
 /* Returns true if the consumer has not yet passed lasts_through. */
-bool in_lasts(const struct consumer *);
+static inline bool in_lasts(const struct consumer *c)
+{
+    return c->next <= state_of(c)->lasts_through;
+}
 /* Returns the next sequence to deliver, or 0 when the list is used up. */
 uint64_t lasts_next(struct consumer *);
 /* Takes a delivered or removed message off the list, if it is there. */
@@ -514,9 +518,9 @@ enum sent {
     SENT_FULL,
     SENT_WAIT,
 };
-/* Tries to deliver one message. SENT_FULL and SENT_WAIT correspond to FOUND_FULL and FOUND_WAIT; SENT_WAIT
- * also covers backpressure and pacing. */
-enum sent send_next(struct consumer *, int64_t now);
+/* Delivers while it can, takes each attempt off the budget, and returns the result of the last one. SENT_FULL
+ * and SENT_WAIT correspond to FOUND_FULL and FOUND_WAIT; SENT_WAIT also covers backpressure and pacing. */
+enum sent send_batch(struct consumer *, unsigned *budget, int64_t now);
 
 /* ---- pull.c ---- */
 /* Parses and validates a pull request, then queues it or replies with a status. */
@@ -613,9 +617,14 @@ void check_floor(struct consumer *, int64_t now);
 void check_refiltered(struct consumer *, int64_t now);
 
 /* ---- text.c: subjects and headers ---- */
-#define REPLY_MAX 800 /* an ack subject: names of 255 bytes, a domain, numbers */
-slice ack_subject(const struct consumer *, const struct candidate *, uint64_t pending,
-                  uint8_t out[REPLY_MAX]);
+#define REPLY_MAX 900 /* an ack subject: two names and a domain of 255 bytes each, a hash, numbers */
+/* The ack subjects of one batch, which differ only in their numbers. `names` is 0 before the first one. */
+struct ack_text {
+    size_t names; /* bytes before the numbers */
+    uint8_t bytes[REPLY_MAX];
+};
+/* The result lies in `text`, until the next call. */
+slice ack_subject(const struct consumer *, const struct candidate *, uint64_t pending, struct ack_text *text);
 slice flow_subject(const struct consumer *, uint8_t out[REPLY_MAX]);
 /* Fills `out` with unpredictable letters and digits. */
 void random_text(const struct consumer *, uint8_t *out, size_t len);

@@ -17,11 +17,6 @@ void lasts_free(struct consumer *c)
     c->lasts = (struct last_list){0};
 }
 
-bool in_lasts(const struct consumer *c)
-{
-    return c->next <= state_of(c)->lasts_through;
-}
-
 /* Returns STORE_OK also if more steps have to follow. */
 static enum store_rc load_step(struct consumer *c)
 {

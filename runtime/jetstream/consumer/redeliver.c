@@ -15,9 +15,10 @@ int64_t ack_wait_of(const struct consumer *c, uint64_t seq)
 {
     const struct codec_json_ints *backoff = &c->config.backoff;
     uint64_t step = backoff->count > 0 ? redeliveries_of(c, seq) : 0;
-    const struct remark delayed = remark_on(c, REMARK_DELAYED, seq);
-    if (delayed.a != 0)
-        return span(delayed.b);
+    const struct seqmap *delays = remarked(c, REMARK_DELAYED);
+    const struct seqmap_entry *delayed = delays->count > 0 ? seqmap_get(delays, seq) : NULL;
+    if (delayed != NULL && delayed->a != 0)
+        return span(delayed->b);
     if (backoff->count == 0)
         return span(c->config.ack_wait);
     return span(backoff->items[step < backoff->count ? step : backoff->count - 1]);

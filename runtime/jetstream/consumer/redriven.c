@@ -29,6 +29,8 @@ bool redriven_list_held(struct consumer *c)
 
 void redriven_finished(struct consumer *c, uint64_t seq, int64_t now)
 {
+    if (c->redriven == NULL && remarked(c, REMARK_KEPT)->count == 0)
+        return;
     const struct remark kept = remark_on(c, REMARK_KEPT, seq);
     if (kept.a != 0 &&
         remark(c, (struct remark){.kind = REMARK_SPENT, .key = kept.a, .a = 1, .b = kept.b}, now) &&

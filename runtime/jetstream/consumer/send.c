@@ -1,4 +1,4 @@
-/* Delivers one message: prepares it, passes it to the sink, and records the delivery if it was accepted. */
+/* Delivers messages: prepares each, passes it to the sink, and records the delivery if it was accepted. */
 #include "jetstream/consumer/consumer_private.h"
 
 #include "codec/sink.h"
@@ -132,13 +132,9 @@ static void release(struct consumer *c, uint64_t seq)
         c->sink->settled(c->ctx, seq);
 }
 
-enum sent send_next(struct consumer *c, int64_t now)
+static enum sent send_next(struct consumer *c, struct ack_text *text, int64_t now)
 {
     struct candidate m;
-    if ((c->seeking && !seek_start(c, now)) || !lasts_continue(c, now) || !count_step(c))
-        return SENT_WAIT;
-    if (!count_new(c))
-        return SENT_WAIT;
     if (!may_deliver(c, now) || push_dismiss_copier(c))
         return SENT_NONE;
     switch (find_next(c, &m, now)) {
@@ -153,13 +149,12 @@ enum sent send_next(struct consumer *c, int64_t now)
     case FOUND_WAIT:
         return SENT_WAIT;
     }
-    uint8_t text[REPLY_MAX];
     struct header_room room; /* An initializer would clear its buffer. */
     room.large = NULL;
     struct store_msg msg = m.msg;
     uint64_t pending = num_pending(c);
     slice reply = ack_subject(c, &m, pending - (m.counted && pending > 0), text);
-    if (!restore_headers(c, &msg) || (c->config.headers_only && !strip(&msg, &room)))
+    if ((msg.hdr.len > 0 && !restore_headers(c, &msg)) || (c->config.headers_only && !strip(&msg, &room)))
         return retry_later(c, now);
     size_t size = msg.subject.len + reply.len + msg.hdr.len + msg.data.len;
     enum sent sent = SENT_WAIT;
@@ -174,5 +169,28 @@ enum sent send_next(struct consumer *c, int64_t now)
         note_pace(c, &m.msg, size, now);
         release(c, m.msg.seq);
     }
+    return sent;
+}
+
+/* Returns true once the consumer has its start, its list of last messages and its count. */
+static bool prepare(struct consumer *c, int64_t now)
+{
+    return (!c->seeking || seek_start(c, now)) && lasts_continue(c, now) && count_step(c) && count_new(c);
+}
+
+/* The stream gets no message during a batch, so a count that covers the next one is still complete. */
+static bool is_still_prepared(const struct consumer *c)
+{
+    return !c->counting && !c->lasts.stale && !c->lasts.loading && c->next <= c->counted;
+}
+
+enum sent send_batch(struct consumer *c, unsigned *budget, int64_t now)
+{
+    enum sent sent = SENT_ELSE;
+    struct ack_text text; /* An initializer would clear its buffer. */
+    text.names = 0;
+    for (; *budget > 0 && sent <= SENT_ELSE; --*budget)
+        sent =
+            (sent == SENT && is_still_prepared(c)) || prepare(c, now) ? send_next(c, &text, now) : SENT_WAIT;
     return sent;
 }

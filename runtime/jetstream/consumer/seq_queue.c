@@ -53,15 +53,19 @@ bool seq_queue_push(struct seq_queue *q, uint64_t seq)
     return true;
 }
 
-uint64_t seq_queue_peek(struct seq_queue *q)
+static __attribute__((noinline)) uint64_t find_front(struct seq_queue *q)
 {
     for (; q->front < q->back; q->front++) {
         if (stands_at(q, q->front))
             return *at(q, q->front);
     }
-    if (q->cap > 0) /* an idle consumer keeps no memory for what it once had */
-        seq_queue_free(q);
+    seq_queue_free(q); /* An idle consumer keeps no memory for what it once had. */
     return 0;
+}
+
+uint64_t seq_queue_peek(struct seq_queue *q)
+{
+    return q->cap == 0 ? 0 : find_front(q);
 }
 
 void seq_queue_remove(struct seq_queue *q, uint64_t seq)

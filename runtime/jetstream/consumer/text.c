@@ -1,31 +1,40 @@
 /* Subjects, statuses and header lines. */
 #include "jetstream/consumer/consumer_private.h"
 
-#include <midge/ack.h>
+#include "codec/ack_text.h"
+
+#include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
 
 static const char digits[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 
-static slice domain_of(const struct consumer *c)
+static __attribute__((noinline)) void begin_ack_text(const struct consumer *c, struct ack_text *text)
 {
-    return c->stream->domain.len > 0 ? c->stream->domain : SLICE_LIT("_");
+    const struct codec_ack_reply r = {.v2 = c->stream->ack_v2,
+                                      .domain = ack_domain_token(c->stream->domain),
+                                      .account_hash = c->stream->account_hash,
+                                      .stream = c->stream->config->name,
+                                      .consumer = name_of(c)};
+    struct sink s = {text->bytes, 0};
+    assert(sizeof "$JS.ACK..." + r.domain.len + r.account_hash.len + r.stream.len + r.consumer.len <=
+           REPLY_MAX - ACK_NUMBERS_MAX);
+    ack_put_names(&s, &r);
+    text->names = s.len;
 }
 
 slice ack_subject(const struct consumer *c, const struct candidate *m, uint64_t pending,
-                  uint8_t out[REPLY_MAX])
+                  struct ack_text *text)
 {
-    const struct codec_ack_reply r = {.v2 = c->stream->ack_v2,
-                                      .domain = domain_of(c),
-                                      .account_hash = c->stream->account_hash,
-                                      .stream = c->stream->config->name,
-                                      .consumer = name_of(c),
-                                      .delivered = m->count,
-                                      .stream_seq = m->msg.seq,
-                                      .consumer_seq = next_delivery(c),
-                                      .timestamp = m->msg.ts,
-                                      .pending = pending};
-    return slice_make(out, codec_ack_reply_encode(&r, out, REPLY_MAX));
+    if (text->names == 0)
+        begin_ack_text(c, text);
+    struct sink s = {text->bytes, text->names};
+    ack_put_numbers(&s, &(struct codec_ack_reply){.delivered = m->count,
+                                                  .stream_seq = m->msg.seq,
+                                                  .consumer_seq = next_delivery(c),
+                                                  .timestamp = m->msg.ts,
+                                                  .pending = pending});
+    return slice_make(text->bytes, s.len);
 }
 
 slice flow_subject(const struct consumer *c, uint8_t out[REPLY_MAX])
@@ -33,7 +42,7 @@ slice flow_subject(const struct consumer *c, uint8_t out[REPLY_MAX])
     struct codec_out o = codec_out_on(out, REPLY_MAX);
     codec_out_put(&o, SLICE_LIT("$JS.FC."));
     if (c->stream->ack_v2) {
-        codec_out_put(&o, domain_of(c));
+        codec_out_put(&o, ack_domain_token(c->stream->domain));
         codec_out_byte(&o, '.');
         codec_out_put(&o, c->stream->account_hash);
         codec_out_byte(&o, '.');

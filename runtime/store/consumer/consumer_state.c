@@ -176,14 +176,18 @@ void consumer_state_raise_floor(struct consumer_state *s)
     }
 }
 
-void consumer_state_forget(struct consumer_state *s, uint64_t sseq)
+static void forget(struct consumer_state *s, uint64_t sseq, bool holds_floor)
 {
-    const struct seqmap_entry *lowest = seqmap_after(&s->pending, 0);
-    bool holds_floor = lowest != NULL && lowest->key == sseq;
     seqmap_remove(&s->redelivered, sseq);
     remove_pending(s, sseq);
     if (holds_floor)
         consumer_state_raise_floor(s);
+}
+
+void consumer_state_forget(struct consumer_state *s, uint64_t sseq)
+{
+    const struct seqmap_entry *lowest = seqmap_after(&s->pending, 0);
+    forget(s, sseq, lowest != NULL && lowest->key == sseq);
 }
 
 struct consumer_tracked consumer_state_tracked(const struct consumer_state *s, uint64_t sseq)
@@ -224,16 +228,16 @@ enum store_rc consumer_state_acked(struct consumer_state *s, const struct consum
 {
     if (p->ack == CONSUMER_ACK_NONE)
         return STORE_ACK_NONE;
-    if (seqmap_get(&s->pending, sseq) == NULL) {
+    const struct seqmap_entry *lowest = seqmap_after(&s->pending, 0);
+    bool is_lowest = lowest != NULL && lowest->key == sseq;
+    if (!is_lowest && seqmap_get(&s->pending, sseq) == NULL) {
         bool exhausted = seqmap_remove(&s->redelivered, sseq);
         return exhausted || dseq <= s->floor.consumer ? STORE_OK : STORE_NOT_FOUND;
     }
     if (p->ack == CONSUMER_ACK_EXPLICIT) {
-        const struct seqmap_entry *lowest = seqmap_after(&s->pending, 0);
-        if (lowest->key == sseq && lowest->a == 0 &&
-            dseq == s->floor.consumer + 1) /* from a version 1 file */
+        if (is_lowest && lowest->a == 0 && dseq == s->floor.consumer + 1) /* from a version 1 file */
             s->floor = (struct consumer_position){dseq, sseq};
-        consumer_state_forget(s, sseq);
+        forget(s, sseq, is_lowest);
         return STORE_OK;
     }
     raise_to(&s->floor.consumer, dseq < s->delivered.consumer ? dseq : s->delivered.consumer);

@@ -146,7 +146,8 @@ struct seqmap_entry *seqmap_put(struct seqmap *m, uint64_t key)
         return NULL;
     size_t at = entry_from(leaf, key);
     e = &leaf->entries[at];
-    memmove(e + 1, e, (leaf->count - at) * sizeof *e);
+    if (at < leaf->count)
+        memmove(e + 1, e, (leaf->count - at) * sizeof *e);
     *e = (struct seqmap_entry){.key = key};
     leaf->count++;
     m->count++;
@@ -156,7 +157,7 @@ struct seqmap_entry *seqmap_put(struct seqmap *m, uint64_t key)
 /* ---- removing ---- */
 
 /* Frees the leaves from..to-1. */
-static void drop_leaves(struct seqmap *m, size_t from, size_t to)
+static inline void drop_leaves(struct seqmap *m, size_t from, size_t to)
 {
     if (from >= to)
         return;
@@ -167,7 +168,7 @@ static void drop_leaves(struct seqmap *m, size_t from, size_t to)
 }
 
 /* Joins leaf `i` and the next one when together they fill at most half a leaf. */
-static void merge_if_sparse(struct seqmap *m, size_t i)
+static inline void merge_if_sparse(struct seqmap *m, size_t i)
 {
     if (i + 1 >= m->leaf_count)
         return;
@@ -211,7 +212,8 @@ void seqmap_remove_between(struct seqmap *m, uint64_t lo, uint64_t hi)
 bool seqmap_remove(struct seqmap *m, uint64_t key)
 {
     size_t before = m->count;
-    seqmap_remove_between(m, key, key);
+    if (before > 0)
+        seqmap_remove_between(m, key, key);
     return m->count < before;
 }
 

@@ -3,6 +3,12 @@
 
 #include "base/turn_work.h"
 
+static inline enum store_rc load_live(const struct file_store *fs, uint64_t seq, struct store_msg *m)
+{
+    struct block *b = block_of(fs, seq);
+    return b == NULL || !block_is_live(b, seq) ? STORE_NOT_FOUND : block_message(b, seq, m);
+}
+
 enum store_rc fs_load(struct store *s, uint64_t seq, struct store_msg *m)
 {
     struct file_store *fs = fs_of(s);
@@ -12,8 +18,7 @@ enum store_rc fs_load(struct store *s, uint64_t seq, struct store_msg *m)
         seq = fs->first;
     if (seq > fs->last)
         return STORE_EOF;
-    struct block *b = block_of(fs, seq);
-    return b == NULL || !block_is_live(b, seq) ? STORE_NOT_FOUND : block_message(b, seq, m);
+    return load_live(fs, seq, m);
 }
 
 enum store_rc fs_subject_at(struct store *s, uint64_t seq, slice *subject)
@@ -48,18 +53,11 @@ static void keep_last(struct file_store *fs, slice subject, uint64_t seq)
     e->last_bound = false;
 }
 
-enum store_rc fs_next(struct store *s, struct store_filter filter, uint64_t from, struct store_msg *m,
-                      uint64_t *skip)
+static __attribute__((noinline)) enum store_rc search_next(struct file_store *fs, struct store_filter filter,
+                                                           uint64_t from, struct store_msg *m, uint64_t *skip)
 {
-    struct file_store *fs = fs_of(s);
-    if (fs_read_error(fs) != STORE_OK)
-        return fs_read_error(fs);
     struct matcher f = matcher_of(fs, filter);
     uint64_t first = 0, last = fs->last;
-    if (from < fs->first)
-        from = fs->first;
-    if (fs->msg_count == 0 || from > fs->last)
-        return nothing(skip, fs->last);
     enum store_rc rc;
     if (f.kind == MATCH_SET) {
         rc = walk_up(fs, &f, from, fs->last, m);
@@ -72,6 +70,24 @@ enum store_rc fs_next(struct store *s, struct store_filter filter, uint64_t from
     if (rc == STORE_OK && f.kind == MATCH_LITERAL && from <= first)
         keep_first(fs, f.literal, m->seq);
     return rc == STORE_EOF ? nothing(skip, fs->last) : rc;
+}
+
+enum store_rc fs_next(struct store *s, struct store_filter filter, uint64_t from, struct store_msg *m,
+                      uint64_t *skip)
+{
+    struct file_store *fs = fs_of(s);
+    if (fs_read_error(fs) != STORE_OK)
+        return fs_read_error(fs);
+    if (from < fs->first)
+        from = fs->first;
+    if (fs->msg_count == 0 || from > fs->last)
+        return nothing(skip, fs->last);
+    /* A reader without a filter needs a search only where messages are missing. */
+    enum store_rc rc = filter.count == 0 ? load_live(fs, from, m) : STORE_NOT_FOUND;
+    if (rc == STORE_NOT_FOUND)
+        return search_next(fs, filter, from, m, skip);
+    turn_spend(1);
+    return rc;
 }
 
 enum store_rc fs_prev(struct store *s, struct store_filter filter, uint64_t from, struct store_msg *m,

@@ -23,7 +23,7 @@ uint64_t __wrap_delivery_run_publish(struct delivery *d, struct origin *from, st
 
 static void start(const char *more)
 {
-    char config[512];
+    char config[1280];
     snprintf(config, sizeof config, "host: \"10.0.0.1\"\n%s\n", more);
     server = sim_server_with_disk(1, 2, config);
     publisher = sim_client_new(server, true);
@@ -314,6 +314,84 @@ static void headers_keep_their_effect_in_a_burst(void)
 
 /* ---- between servers ---- */
 
+static void acks_with_a_long_domain_reach_their_consumer(void)
+{
+    char config[1200], subjects[BURST][400];
+    snprintf(config, sizeof config,
+             "jetstream { store_dir: \"/store\", domain: d%0999d }\nfeature_flags { js_ack_fc_v2: true }", 0);
+    start(config);
+    sim_client_send(publisher, "SUB inbox 1\r\n");
+    request("STREAM.CREATE.S", "{\"name\":\"S\",\"subjects\":[\"a\"],\"storage\":\"memory\"}", "did_create");
+    request("CONSUMER.CREATE.S.c",
+            "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"c\",\"ack_policy\":\"explicit\"}}",
+            "num_pending");
+    burst("a");
+    request("CONSUMER.MSG.NEXT.S.c", "300", "MSG a 1 ");
+    for (unsigned n = 0; n < BURST; n++) {
+        if (n > 0)
+            sim_client_expect(publisher, "MSG a 1 ");
+        CU_ASSERT_FATAL(sscanf(sim_client_expect(publisher, "\r\n"), "%399s", subjects[n]) == 1);
+    }
+    for (unsigned n = 1; n < BURST; n++)
+        sim_client_send(publisher, "PUB %s %s 0\r\n\r\n", subjects[n], n == BURST - 1 ? "inbox" : "");
+    sim_client_expect(publisher, "MSG inbox 1 0\r\n");
+    request("CONSUMER.INFO.S.c", "", "\"num_ack_pending\":1,");
+    sim_server_free(server);
+}
+
+/* Makes the stream S, in which the subject k.N has the message N. */
+static void start_with_keys(const char *more)
+{
+    char config[256];
+    snprintf(config, sizeof config, "jetstream { store_dir: \"/store\" }\n%s", more);
+    start(config);
+    sim_client_send(publisher, "SUB inbox 1\r\n");
+    request("STREAM.CREATE.S", "{\"name\":\"S\",\"subjects\":[\"k.*\"],\"allow_direct\":true}", "did_create");
+    for (unsigned n = 1; n <= BURST; n++)
+        sim_client_send(publisher, "PUB k.%u %s 3\r\n%03u\r\n", n, n == BURST ? "inbox" : "", n);
+    sim_client_expect(publisher, "\"seq\":300}");
+    in_runs = 0;
+}
+
+static void ask_for_keys(const char *prefix)
+{
+    for (unsigned n = 1; n <= BURST; n++)
+        sim_client_send(publisher, "PUB $JS.API.%s.k.%u values 0\r\n\r\n", prefix, n);
+}
+
+static void direct_gets_reach_their_stream_as_runs(void)
+{
+    unsigned seen[BURST + 1] = {0};
+    start_with_keys("no_auth_user: u, authorization { users: [{user: u, password: p,"
+                    " permissions: {publish: {deny: \"$JS.API.DIRECT.GET.S.k.100\"}}}] }");
+    struct sim_client *reader = subscriber("SUB values 1\r\n");
+    ask_for_keys("DIRECT.GET.S");
+    CU_ASSERT_EQUAL(sim_client_count(publisher, "Permissions Violation"), 1);
+    CU_ASSERT(in_runs > BURST / 2);
+    sim_server_run(server, SECOND);
+    take_in_order(reader, seen);
+    for (unsigned n = 1; n <= BURST; n++)
+        CU_ASSERT_EQUAL(seen[n], n != 100);
+    sim_server_free(server);
+}
+
+/* The API's subscription matches all these subjects, but it takes only its own requests. */
+static void the_api_decides_for_each_request_of_a_run(void)
+{
+    start_with_keys("");
+    sim_client_send(publisher, "SUB values 2\r\n");
+    ask_for_keys("DIRECT.GET.MISSING");
+    CU_ASSERT_EQUAL(sim_client_count(publisher, "NATS/1.0 503"), BURST);
+    CU_ASSERT(in_runs > BURST / 2);
+    in_runs = 0;
+    ask_for_keys("API.DIRECT.GET.S"); /* The screen takes this for a direct get in the domain "API". */
+    CU_ASSERT_EQUAL(sim_client_count(publisher, "NATS/1.0 503"), 0);
+    CU_ASSERT(in_runs > BURST / 2);
+    ask_for_keys("DIRECT.GET.MISSING");
+    request("STREAM.INFO.S", "", "\"messages\":300,");
+    sim_server_free(server);
+}
+
 enum link_type { ROUTE, GATEWAY, LEAF, LINK_TYPES };
 
 /* Starts two servers, with more lines for the block of each. Returns a client of the second, whose
@@ -486,6 +564,9 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_run_ends_at_a_subject_with_other_receivers),
     UNIT_TEST(permissions_hold_for_each_subject_of_a_run),
     UNIT_TEST(acks_reach_their_consumer_as_runs),
+    UNIT_TEST(acks_with_a_long_domain_reach_their_consumer),
+    UNIT_TEST(direct_gets_reach_their_stream_as_runs),
+    UNIT_TEST(the_api_decides_for_each_request_of_a_run),
     UNIT_TEST(a_pedantic_client_gets_an_error_for_each_invalid_subject),
     UNIT_TEST(a_weighted_mapping_decides_for_each_message),
 };

@@ -324,6 +324,32 @@ static void test_ack_reply(void)
     CU_ASSERT_FALSE(codec_ack_reply_split(SLICE_LIT("_INBOX.a.b.c.d.e.f.g.h@x"), &ack, &subject));
 }
 
+/* A timestamp is read eight digits at a time. */
+static void test_ack_timestamp(void)
+{
+    static const char digits[] = "1087654329918273645"; /* No other digit in one place makes it too large. */
+    struct codec_ack_reply r;
+    char text[64];
+    int64_t value = 0;
+    for (int len = 1; len < (int)sizeof digits; len++) {
+        const int start = snprintf(text, sizeof text, "$JS.ACK.S.C.1.2.3.%.*s.5", len, digits) - len - 2;
+        const slice subject = slice_str(text);
+        value = value * 10 + (digits[len - 1] - '0');
+        CU_ASSERT(codec_ack_reply_read(subject, &r) && r.timestamp == value && r.pending == 5);
+        for (int at = 0; at < len; at++) {
+            unsigned accepted = 0;
+            for (unsigned byte = 0; byte <= UINT8_MAX; byte++) {
+                text[start + at] = (char)byte;
+                accepted += codec_ack_reply_read(subject, &r);
+            }
+            CU_ASSERT_EQUAL(accepted, 10);
+            text[start + at] = digits[at];
+        }
+    }
+    CU_ASSERT_FALSE(codec_ack_reply_read(SLICE_LIT("$JS.ACK.S.C.1.2.3.9223372036854775808.5"), &r));
+    CU_ASSERT_FALSE(codec_ack_reply_read(SLICE_LIT("$JS.ACK.S.C.1.2.3.18446744073709551617.5"), &r));
+}
+
 static bool pull_is(const struct codec_pull *a, const struct codec_pull *b)
 {
     return a->json == b->json && a->batch == b->batch && a->expires == b->expires &&
@@ -413,6 +439,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_duration_read), UNIT_TEST(test_duration_refused),
     UNIT_TEST(test_duration_text), UNIT_TEST(test_size),
     UNIT_TEST(test_ack),           UNIT_TEST(test_ack_reply),
-    UNIT_TEST(test_pull),
+    UNIT_TEST(test_ack_timestamp), UNIT_TEST(test_pull),
 };
 UNIT_MAIN("codec_ack", tests)

@@ -1,6 +1,7 @@
 #include "jetstream/node/consumers/hosted_consumer.h"
 
 #include "base/turn_work.h"
+#include "codec/ack_text.h"
 #include "jetstream/api/reset.h"
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/consumer/yield_pulls.h"
@@ -514,8 +515,8 @@ static bool subscribe(struct hosted_consumer *c, slice name, enum tag tag, const
 static bool subscribe_all(struct hosted_consumer *c, slice name, const struct consumer_config *config)
 {
     const struct consumer_stream *s = stream_for_consumers(c->stream->engine);
-    slice domain = s->domain.len > 0 ? s->domain : SLICE_LIT("_");
-    char ack[256], flow[256];
+    slice domain = ack_domain_token(s->domain);
+    char ack[ACK_DOMAIN_MAX + 32], flow[ACK_DOMAIN_MAX + 32];
     snprintf(ack, sizeof ack, "$JS.ACK.%.*s.%.*s.", LOG_SLICE(domain), LOG_SLICE(s->account_hash));
     snprintf(flow, sizeof flow, "$JS.FC.%.*s.%.*s.", LOG_SLICE(domain), LOG_SLICE(s->account_hash));
     return subscribe(c, name, TAG_PULL, "$JS.API.CONSUMER.MSG.NEXT.", "") &&
