@@ -345,11 +345,13 @@ static int serve(struct program *p, struct options *o)
     block_signals(&set);
     limit_memory(p);
     p->main_thread = pthread_self();
+    const unsigned loops = loop_count(p->log);
     struct server_config config = {
         .env = p->env,
         .log = p->log,
         .options = o,
-        .loops = loop_count(p->log),
+        .loops = loops,
+        .busy_poll = loops > 1, /* One loop may stand for GOMAXPROCS=1, which grants one processor. */
         .program = p->name,
         .pid = (long)getpid(),
         .argc = p->argc,

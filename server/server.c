@@ -9,7 +9,9 @@
 #include "jetstream/api/screen.h"
 #include "server/system/advisories.h"
 #include "server/evict.h"
+#include "net/env_uv.h"
 #include "server/process/files.h"
+#include "server/process/processors.h"
 #include "server/wiring/link_settings.h"
 #include "server/version.h"
 #include "store/format/hash.h"
@@ -479,6 +481,12 @@ static bool make_monitor(struct server *s, char *err)
     return s->system != NULL ? true : server_fail(err, "out of memory");
 }
 
+void server_set_polling(const struct server *s)
+{
+    bool wanted = s->options->busy_poll_given ? s->options->busy_poll : s->config.busy_poll;
+    env_uv_set_pollers(s->config.env, wanted ? processors_for_polling("") : 0);
+}
+
 static bool make_loops(struct server *s, char *err)
 {
     struct net_loops_config config = {.count = s->config.loops,
@@ -488,6 +496,7 @@ static bool make_loops(struct server *s, char *err)
                                       .ctx = s,
                                       .abort_on_blocking = CHECKED_BUILD || s->config.env->one_thread};
     int rc = 0;
+    server_set_polling(s);
     s->host.loops = net_loops_new(s->config.env, &config, &rc);
     if (s->host.loops == NULL)
         return server_fail(err, strerror(-rc));

@@ -16,6 +16,7 @@ struct server_config {
     struct log *log;
     struct options *options; /* the server owns them from server_new on */
     unsigned loops;          /* 1 to NET_LOOPS_MAX */
+    bool busy_poll;          /* the default of that key */
     const char *program;     /* base name, for the ports file */
     long pid;
     bool no_client_port; /* Clients come by server_accept_in_process alone. */

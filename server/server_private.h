@@ -88,6 +88,9 @@ static inline struct log *server_log(const struct server *s)
 
 /* ---- server.c ---- */
 
+/* [control thread] Applies `busy_poll` and the present CPU quota to the loops. */
+void server_set_polling(const struct server *s);
+
 /* [control thread] Starts the worker loops if they do not run yet, and opens JetStream on them. Returns false
  * with a message in `err` (JETSTREAM_ERROR_MAX bytes). */
 bool server_open_jetstream(struct server *s, char *err);

@@ -205,6 +205,7 @@ static void apply_areas(struct server *s, unsigned areas)
     if ((areas & OPTIONS_AREA_PID_FILE) && s->options->pid_file.len > 0 &&
         !pid_file_write((const char *)s->options->pid_file.ptr, (int)s->config.pid, err))
         log_err(server_log(s), "Could not write pidfile: %s", err);
+    server_set_polling(s);
     if (areas & OPTIONS_AREA_ROUTES)
         renew_routes(s);
     if (areas & OPTIONS_AREA_LEAFS)

@@ -3,7 +3,9 @@
 #include "base/c_locale.h"
 #include "base/blocking.h"
 #include "base/container_of.h"
+#include "net/busy_poll.h"
 #include "net/job_pool.h"
+#include "net/wakeup.h"
 #include "base/descriptors.h"
 
 #include <arpa/inet.h>
@@ -44,6 +46,7 @@ struct real_env {
     struct disk *descriptors; /* owned here, because the owner of the env may replace base.disk */
     atomic_int yields;
     struct job_queue compute, disk, waits;
+    struct busy_poll_seats pollers;
 };
 
 struct real_loop {
@@ -53,11 +56,10 @@ struct real_loop {
     void *ctx;
     uv_loop_t uv;
     uv_thread_t thread;
-    /* Wake-ups: an eventfd that is polled. (uv_async_t would do, but its receiver spins while a sender is
-     * between its two steps, which on a busy machine costs more than the wake-up itself.) */
-    int wake_fd;
-    atomic_bool wake_pending;
+    struct wakeup wakeup;
+    struct busy_poll busy_poll;
     uv_poll_t wake;
+    uv_idle_t wake_again; /* active while a wake-up is pending that has not written to the eventfd */
     uv_timer_t timer;
     uv_prepare_t turn_end;
     atomic_bool stopping;
@@ -156,24 +158,32 @@ static void stop_now(struct real_loop *l)
         l->handler.stop(l->ctx);
     uv_poll_stop(&l->wake);
     uv_close((uv_handle_t *)&l->wake, NULL);
+    uv_close((uv_handle_t *)&l->wake_again, NULL);
     uv_close((uv_handle_t *)&l->timer, NULL);
     uv_close((uv_handle_t *)&l->turn_end, NULL);
+}
+
+static void take_wakeup(struct real_loop *l)
+{
+    if (wakeup_take(&l->wakeup) && l->handler.wake != NULL)
+        l->handler.wake(l->ctx);
+    if (atomic_load(&l->stopping))
+        stop_now(l);
 }
 
 static void on_wake(uv_poll_t *p, int status, int events)
 {
     struct real_loop *l = p->data;
-    uint64_t count;
     (void)status;
     (void)events;
-    /* Cleared before the work is looked at: what is posted from here on writes again. */
-    ssize_t n = read(l->wake_fd, &count, sizeof count);
-    (void)n; /* EAGAIN: nothing to clear */
-    atomic_exchange(&l->wake_pending, false);
-    if (l->handler.wake != NULL)
-        l->handler.wake(l->ctx);
-    if (atomic_load(&l->stopping))
-        stop_now(l);
+    wakeup_clear_event(&l->wakeup, uv_backend_fd(&l->uv));
+    take_wakeup(l);
+}
+
+static void on_wake_again(uv_idle_t *idle)
+{
+    uv_idle_stop(idle);
+    take_wakeup(idle->data);
 }
 
 static void on_timer(uv_timer_t *t)
@@ -185,11 +195,17 @@ static void on_timer(uv_timer_t *t)
     l->in_timer = false;
 }
 
-/* libuv runs prepare handles right before it waits: the end of a turn. */
+/* libuv runs prepare handles right before it waits, which is the end of a turn. While an idle handle is
+ * active, it only collects the events that are ready. */
 static void on_turn_end(uv_prepare_t *p)
 {
     struct real_loop *l = p->data;
+    wakeup_note_awake(&l->wakeup);
     l->handler.turn_end(l->ctx);
+    if (uv_backend_timeout(&l->uv) != 0)
+        busy_poll(&l->busy_poll, &l->env->pollers, &l->wakeup, uv_backend_fd(&l->uv));
+    if (!wakeup_may_sleep(&l->wakeup))
+        uv_idle_start(&l->wake_again, on_wake_again);
 }
 
 static void loop_main(void *arg)
@@ -229,17 +245,18 @@ static int real_loop_new(struct env *e, const struct env_loop_handler *h, void *
         free(l);
         return rc;
     }
-    l->wake.data = l->timer.data = l->turn_end.data = l;
-    l->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-    rc = l->wake_fd < 0 ? -errno : uv_poll_init(&l->uv, &l->wake, l->wake_fd);
+    l->wake.data = l->wake_again.data = l->timer.data = l->turn_end.data = l;
+    rc = wakeup_open(&l->wakeup);
+    if (rc == 0)
+        rc = uv_poll_init(&l->uv, &l->wake, l->wakeup.fd);
     if (rc < 0) {
-        if (l->wake_fd >= 0)
-            close(l->wake_fd);
+        wakeup_close(&l->wakeup);
         uv_loop_close(&l->uv);
         free(l);
         return rc;
     }
     uv_poll_start(&l->wake, UV_READABLE, on_wake);
+    uv_idle_init(&l->uv, &l->wake_again);
     uv_timer_init(&l->uv, &l->timer);
     uv_prepare_init(&l->uv, &l->turn_end);
     uv_prepare_start(&l->turn_end, on_turn_end);
@@ -249,7 +266,7 @@ static int real_loop_new(struct env *e, const struct env_loop_handler *h, void *
         l->handler.stop = NULL; /* nothing started */
         stop_now(l);
         uv_run(&l->uv, UV_RUN_DEFAULT);
-        close(l->wake_fd);
+        wakeup_close(&l->wakeup);
         uv_loop_close(&l->uv);
         free(l);
     }
@@ -258,12 +275,7 @@ static int real_loop_new(struct env *e, const struct env_loop_handler *h, void *
 
 static void real_loop_wake(struct env_loop *l)
 {
-    struct real_loop *r = loop_of(l);
-    const uint64_t one = 1;
-    if (atomic_exchange(&r->wake_pending, true))
-        return;
-    ssize_t n = write(r->wake_fd, &one, sizeof one);
-    (void)n; /* EAGAIN: the counter is full, so the loop is awake anyway */
+    wakeup_send(&loop_of(l)->wakeup);
 }
 
 static void real_loop_arm(struct env_loop *l, int64_t mono_ns)
@@ -297,7 +309,7 @@ static void real_loop_join(struct env_loop *l)
 static void real_loop_free(struct env_loop *l)
 {
     struct real_loop *r = loop_of(l);
-    close(r->wake_fd);
+    wakeup_close(&r->wakeup);
     uv_loop_close(&r->uv);
     free(r);
 }
@@ -521,6 +533,7 @@ static void poll_wanted(struct real_pipe *p)
 static void on_ready(uv_poll_t *h, int status, int events)
 {
     struct real_pipe *p = h->data;
+    wakeup_note_awake(&CONTAINER_OF(h->loop, struct real_loop, uv)->wakeup);
     if (status < 0) {
         /* After a reset bytes may still wait, more than one read takes; what is wrong is told behind them.
          * libuv has stopped polling, as it does at every error. */
@@ -904,6 +917,12 @@ struct env *env_uv_new(void)
     descriptors_wait_with(e->descriptors, uv_sleep);
     e->base.ops = &real_ops;
     return &e->base;
+}
+
+void env_uv_set_pollers(struct env *e, unsigned count)
+{
+    if (e->ops == &real_ops)
+        atomic_store(&CONTAINER_OF(e, struct real_env, base)->pollers.limit, count);
 }
 
 void env_uv_free(struct env *e)

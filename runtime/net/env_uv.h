@@ -10,6 +10,10 @@
 struct env *env_uv_new(void);
 void env_uv_free(struct env *e);
 
+/* [any] Sets how many loops may poll at once before they sleep (busy_poll.h). A new env has 0. It does
+ * nothing for an env of another kind. */
+void env_uv_set_pollers(struct env *e, unsigned count);
+
 /* [any] Makes a pipe of a connected stream socket, which it owns from now on, also on failure. Returns 0 or
  * -errno. */
 int env_uv_adopt(int fd, struct env_pipe **out);

@@ -410,6 +410,8 @@ struct options {
     struct opt_websocket websocket;
     struct opt_mqtt mqtt;
 
+    bool busy_poll, busy_poll_given;
+
     /* log */
     bool debug, trace, trace_verbose, trace_headers;
     bool logtime; /* true */

@@ -799,6 +799,11 @@ static void compare_first(struct compare *c)
     free_bool(c, OPTIONS_AREA_LOG, "trace_headers", a->trace_headers, b->trace_headers);
     free_bool(c, OPTIONS_AREA_LOG, "logtime", a->logtime, b->logtime);
     free_bool(c, OPTIONS_AREA_LOG, "logtime_utc", a->logtime_utc, b->logtime_utc);
+    if (a->busy_poll_given != b->busy_poll_given || a->busy_poll != b->busy_poll)
+        changed(c, OPTIONS_AREA_CLIENTS, "Reloaded: busy_poll = %s",
+                !b->busy_poll_given ? "default"
+                : b->busy_poll      ? "true"
+                                    : "false");
     if (a->log_json != b->log_json)
         changed(c, OPTIONS_AREA_LOG, "Reloaded: log_format = %s", b->log_json ? "json" : "text");
     free_number(c, OPTIONS_AREA_CONNECTIONS, "max_connections", a->max_connections_given,

@@ -204,6 +204,18 @@ static bool set_trace_headers(struct opt_reader *r, void *into, const struct cfg
     return true;
 }
 
+static bool set_busy_poll(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    struct options *o = into;
+    if (e->value->type == CFG_BOOL) {
+        o->busy_poll = e->value->boolean;
+        o->busy_poll_given = true;
+    } else if (!e->value->used) { /* Earlier releases accept a variable of this name. */
+        opt_error(r, e->value, "busy_poll must be true or false, got %s", opt_show(r, e->value));
+    }
+    return true;
+}
+
 static bool set_log_format(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     slice name = e->value->type == CFG_STRING ? e->value->string : SLICE_EMPTY;
@@ -292,6 +304,10 @@ static const struct opt_key keys[] = {
             "What happens after `write_deadline`. `default` closes clients and retries for other servers."),
     OPT_KEY("no_fast_producer_stall", OPT_FIELD(OPT_BOOL, no_fast_producer_stall), OPT_NONE, OPT_LIVE,
             "Drop messages for a slow subscriber instead of slowing its publishers down."),
+    OPT_KEY("busy_poll", OPT_SET("boolean", set_busy_poll), OPT_UNSET("`true`; `false` in `libmidge`"),
+            OPT_LIVE,
+            "midge only. Let threads [poll briefly before they sleep](operations.md#polling), while that "
+            "makes requests faster."),
     OPT_KEY("rate_limit", OPT_BLOCK("block", set_rate_limit, opt_rate_limit_block), OPT_UNSET("unlimited"),
             OPT_LIVE,
             "midge only. The [rate limit](security.md#rate-limits) of each user that has none, in an account "

@@ -123,6 +123,15 @@ unsigned processors_usable(const char *root)
     return granted == 0 ? 1 : granted;
 }
 
+unsigned processors_for_polling(const char *root)
+{
+    enum { MOST = 4 };
+    double quota = cgroup_limit(root, "cpu", old_quota_of, quota_of);
+    unsigned count = processors_allowed();
+    unsigned pollers = quota < count ? (unsigned)(quota / 2) : count > 1 ? count : 0;
+    return pollers < MOST ? pollers : MOST;
+}
+
 /* ---- memory ---- */
 
 static double bytes_in(const char *folder, const char *file)

@@ -15,6 +15,10 @@ unsigned processors_allowed(void);
  * reads files below `root`, which is "" except in tests. */
 unsigned processors_usable(const char *root);
 
+/* Returns how many loops may poll at once (net/busy_poll.h). That is none on one processor or under a CPU
+ * quota below two, and at most four. Polling takes at most half of a quota. */
+unsigned processors_for_polling(const char *root);
+
 /* Returns GOMEMLIMIT in bytes ("512MiB"), or 0 if it is unset, "off" or malformed. */
 int64_t memory_limit_of_environment(void);
 

@@ -43,6 +43,15 @@ static void test_quota(void)
     CU_ASSERT_EQUAL(processors_usable(folder), affinity());
 }
 
+static void test_polling_needs_two_processors(void)
+{
+    put("/proc/self/cgroup", "0::/unit\n");
+    put("/sys/fs/cgroup/unit/cpu.max", "max 100000\n");
+    CU_ASSERT_EQUAL(processors_for_polling(folder), affinity() < 2 ? 0 : affinity() < 4 ? affinity() : 4);
+    put("/sys/fs/cgroup/unit/cpu.max", "190000 100000\n");
+    CU_ASSERT_EQUAL(processors_for_polling(folder), 0);
+}
+
 static void test_quota_of_version_1(void)
 {
     put("/proc/self/cgroup", "12:memory:/m\n4:cpu,cpuacct:/docker/1\n");
@@ -64,6 +73,7 @@ static void test_affinity(void)
     }
     CU_ASSERT_EQUAL_FATAL(sched_setaffinity(0, sizeof one, &one), 0);
     CU_ASSERT_EQUAL(processors_usable("/nowhere"), 1);
+    CU_ASSERT_EQUAL(processors_for_polling("/nowhere"), 0);
     CU_ASSERT_EQUAL(sched_setaffinity(0, sizeof before, &before), 0);
 }
 
@@ -109,9 +119,12 @@ static void test_a_budget_follows_a_hidden_parent(void)
     CU_ASSERT(memory_follow_limits(&b, folder) && b.limit == 100 << 20 && b.ceiling == 128 << 20);
 }
 
-static const struct unit_test tests[] = {
-    UNIT_TEST(test_memory), UNIT_TEST(test_a_budget_follows_a_hidden_parent), UNIT_TEST(test_quota),
-    UNIT_TEST(test_quota_of_version_1), UNIT_TEST(test_affinity)};
+static const struct unit_test tests[] = {UNIT_TEST(test_memory),
+                                         UNIT_TEST(test_a_budget_follows_a_hidden_parent),
+                                         UNIT_TEST(test_quota),
+                                         UNIT_TEST(test_polling_needs_two_processors),
+                                         UNIT_TEST(test_quota_of_version_1),
+                                         UNIT_TEST(test_affinity)};
 
 UNIT_ENTRY(argc, argv)
 {
