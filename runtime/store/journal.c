@@ -20,7 +20,9 @@
 #define CORRECTED_MAX 8192 /* bytes of an entry in which a wrong bit is searched; the cost is quadratic */
 #define SEARCHES_MAX  16   /* in one segment */
 #define SPARE         "midge.journal.spare"
-#define PIECE         64 /* pages by which a file grows ahead of its entries */
+#define AHEAD_MAX     (1u << 20)  /* bytes */
+#define SMALL_GROUP   (16u << 10) /* bytes */
+#define PIECE         64          /* pages by which a file grows ahead of its entries */
 
 /* The `block` of a void entry without a path says what its bytes are. */
 enum { VOID_PLAIN, VOID_OLDEST, VOID_BASIS };
@@ -58,7 +60,8 @@ struct journal {
     struct disk_file *file; /* the segment that takes entries; NULL before the first */
     uint64_t generation;
     struct appender out;
-    uint64_t end; /* of the file: behind the entries are zeros, or what it held before */
+    uint64_t end;       /* of the file: behind the entries are zeros, or what it held before */
+    size_t usual_group; /* a moving average of the groups' bytes */
     struct hash_key key;
     bool is_open_ended; /* no later write shows that the last group was durable */
     bool has_spare;     /* SPARE is the file of a retired segment, to be used again */
@@ -709,11 +712,13 @@ static uint64_t grown_to(const struct journal *j)
     return disk_whole_pages(j->end > j->out.size ? j->end : j->out.size);
 }
 
-/* The space ahead follows the entries, so a quiet server keeps a small journal. */
+/* The space ahead follows the entries, so a quiet server keeps a small journal. For large groups the zeros
+ * would take longer than the fsyncs of the file's size, which they save. */
 bool journal_can_grow(const struct journal *j)
 {
+    uint64_t wanted = j->out.size + (j->out.size < AHEAD_MAX ? j->out.size : AHEAD_MAX);
     return j->file != NULL && grown_to(j) < j->segment_bytes && j->out.size > DISK_PAGE &&
-           grown_to(j) < 2 * j->out.size;
+           grown_to(j) < wanted && j->usual_group <= SMALL_GROUP;
 }
 
 int journal_grow(struct journal *j)
@@ -848,6 +853,7 @@ size_t journal_group_size(const struct journal *j)
 
 int journal_flush(struct journal *j)
 {
+    j->usual_group = (7 * j->usual_group + journal_group_size(j)) / 8;
     j->is_open_ended |= journal_group_size(j) > 0;
     return note_result(j, appender_flush(&j->out, j->file));
 }

@@ -1,6 +1,6 @@
 /* Judges the blocks of streams and the logs of Raft groups.
  *
- * Not all writes pass through the journal. A lone stream fsyncs its block, a compaction replaces one, and a
+ * Not all writes pass through the journal. A large write fsyncs its block, a compaction replaces one, and a
  * Raft group saves a snapshot. The journal's later removals rely on these writes, and a crash keeps them. */
 #include "store/journal_fit_private.h"
 

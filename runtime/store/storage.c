@@ -3,6 +3,7 @@
 #include "base/env.h"
 #include "store/files.h"
 #include "store/journal_basis.h"
+#include "store/room.h"
 #include "store/storage_private.h"
 
 #include <errno.h>
@@ -11,10 +12,12 @@
 #include <stdlib.h>
 #include <time.h>
 
-#define JOURNAL_ABOVE 1 /* files that are synced themselves */
 #define SEGMENT_BYTES (64ULL << 20)
 #define LIGHT_BYTES   (512u << 10)
-#define MEASURE_EACH  (64u << 10) /* bytes of journal between two looks at the free space */
+#define JOURNALED_MAX (96u << 10)       /* bytes of a group that has only one block */
+#define MEASURE_EACH  (64u << 10)       /* bytes of journal between two looks at the free space */
+#define FENCE_APART   INT64_C(10000000) /* ns */
+#define FENCE_BURST   100
 #define LINGER_PART   16
 #define LINGER_MIN_NS 100000
 #define LINGER_MAX_NS 500000
@@ -68,8 +71,6 @@ int storage_open(const struct storage_options *opt, struct storage **out)
     if (st == NULL)
         return -ENOMEM;
     st->opt = *opt;
-    if (st->opt.journal_above == 0)
-        st->opt.journal_above = JOURNAL_ABOVE;
     if (st->opt.journal_bytes == 0)
         st->opt.journal_bytes = SEGMENT_BYTES;
     st->dir = strdup(opt->dir);
@@ -160,7 +161,7 @@ int storage_close(struct storage *st)
         queue_push(&st->waiting, queue_take(&st->held));
     if (st->waiting.first != NULL)
         run_group(st, queue_take_all(&st->waiting));
-    while (storage_sync_laggard(st) || storage_close_released(st) || storage_empty_trash(st)) {
+    while (storage_close_released(st) || storage_empty_trash(st)) {
     }
     storage_drop_reserve(st);
     int rc = storage_retire_all(st);
@@ -299,6 +300,7 @@ static void sync_by_journal(struct storage *st, struct storage_job *jobs)
         if (can_journal(j))
             add_to_journal(st, j);
     }
+    atomic_fetch_add_explicit(&st->journaled, journal_group_size(st->journal), memory_order_relaxed);
     if (rc == 0)
         rc = journal_flush(st->journal);
     if (rc < 0)
@@ -465,37 +467,41 @@ static size_t bytes_of(const struct storage_job *jobs)
     return bytes;
 }
 
-static void journal_lone_job(void *ctx)
+/* Each group looks for the sentinel, up to a burst of FENCE_BURST groups. A busier server looks once in
+ * FENCE_APART, and before it changes any name (base/fence.h). */
+static int check_fence(struct storage *st)
 {
-    struct storage_job *j = ctx;
-    sync_by_journal(j->writes[0].file->storage, j);
+    struct fence *fence = disk_fence(st->opt.disk);
+    if (st->opt.env == NULL || fence_is_closed(fence))
+        return fence_check(fence);
+    int64_t now = env_mono_ns(st->opt.env);
+    if (st->fence_paid_until - now >= FENCE_BURST * FENCE_APART)
+        return 0;
+    st->fence_paid_until = (st->fence_paid_until > now ? st->fence_paid_until : now) + FENCE_APART;
+    return fence_check(fence);
 }
 
-static void sync_lone_block(void *ctx)
+/* The journal syncs faster than a block that grows, unless writing the bytes twice takes longer. On a full
+ * disk a block has reserved space for its tombstones, but the journal may not be able to grow. */
+static bool gains_from_own_sync(const struct storage *st, const struct storage_job *jobs)
 {
-    storage_sync_bytes(((const struct storage_job *)ctx)->writes[0].file);
+    return bytes_of(jobs) > JOURNALED_MAX || (storage_is_scarce(st) && storage_is_full(st));
 }
 
 static void run_group(struct storage *st, struct storage_job *jobs)
 {
     size_t count;
     bool needs_journal = false;
-    int gone = fence_check(disk_fence(st->opt.disk));
+    int gone = check_fence(st);
     for (struct storage_job *j = jobs; j != NULL; j = j->next) {
         j->rc = gone != 0 ? gone : begin_job(st, j);
         needs_journal |= (j->in_order && j->write_count > 0) || has_edits(j) || j->voids != 0;
     }
     struct storage_file *files = group_files(jobs, &count);
-    needs_journal |= count > st->opt.journal_above;
-    for (struct storage_file *f = files; !needs_journal && f != NULL; f = f->next_dirty) {
-        needs_journal = storage_names_lag(f);
-        if (needs_journal)
-            storage_note_detour(f, bytes_of(jobs));
-    }
-    /* The messages of a lone stream are on disk in their block, also while only the journal has its name. */
-    if (needs_journal && st->opt.parallel && count == 1 && jobs->next == NULL && jobs->ahead.count == 0)
-        storage_side_by_side(journal_lone_job, sync_lone_block, jobs);
-    else if (needs_journal)
+    bool own_syncs = count <= st->opt.journal_above || (count == 1 && gains_from_own_sync(st, jobs));
+    for (const struct storage_job *j = jobs; !own_syncs && j != NULL; j = j->next)
+        needs_journal |= can_journal(j);
+    if (needs_journal)
         sync_by_journal(st, jobs);
     end_group(st, jobs, files);
     if (needs_journal) /* when nobody waits for the group any more */
@@ -543,10 +549,9 @@ bool storage_run(struct storage *st)
         run_and_linger(st, jobs);
     else if (jobs != NULL)
         run_group(st, jobs);
-    storage_shed_erased(st);
+    storage_shed_segments(st);
     storage_confirm_journal(st);
-    bool closed = st->opt.wake_bulk == NULL &&
-                  (storage_sync_laggard(st) || storage_close_released(st) || storage_empty_trash(st));
+    bool closed = st->opt.wake_bulk == NULL && (storage_close_released(st) || storage_empty_trash(st));
     return jobs != NULL || closed || storage_retire_step(st) || storage_grow_ahead(st);
 }
 
@@ -648,7 +653,7 @@ bool storage_run_bulk(struct storage *st)
     bool worked = release_held(st);
     worked |= storage_empty_trash(st);
     if (!run_bulk_job(st))
-        return storage_sync_laggard(st) || storage_sync_retiring(st) || storage_close_released(st) || worked;
+        return storage_sync_retiring(st) || storage_close_released(st) || worked;
     storage_close_released(st);
     storage_sync_retiring(st);
     return true;

@@ -3,8 +3,8 @@
  * Stores hand over runs of bytes for their blocks, and edits of their small files (storage_edit.h). A storage
  * gathers what all stores have handed over meanwhile, writes it, syncs once, and completes the jobs in the
  * order of their submission, those that only append first. One group is in work while the next one gathers. A
- * group that touches one block syncs that file. Any other group is written to the shared journal too; only
- * the journal is synced, and the files follow in the background. A crash leaves what was acknowledged in the
+ * group is written to its files and to the shared journal. Only the journal is synced, and the files follow
+ * in the background. A large write syncs its own file instead. A crash leaves what was acknowledged in the
  * files or in the journal: storage_open repeats the edits, and file_store_open puts journalled bytes back
  * into the blocks.
  *
@@ -38,7 +38,7 @@ enum storage_origin {
 struct storage_options {
     struct disk *disk;
     const char *dir;        /* folder of the journal; created when missing */
-    unsigned journal_above; /* dirty files in a group beyond which the journal is used; 0: 1 */
+    unsigned journal_above; /* A group of up to so many blocks syncs those, and not the journal. */
     uint64_t journal_bytes; /* size at which a journal segment is retired; 0: 64 MiB */
     bool ahead;         /* write a segment's space before it is needed, when there is nothing else to do */
     bool parallel;      /* short-lived threads may help with many fsyncs */

@@ -8,7 +8,6 @@
 #include <stdlib.h>
 
 #define REMAINS_MAX 1024
-#define DETOURS_MAX 32         /* pages */
 #define EDIT_MAX    (1u << 30) /* bytes */
 
 /* ---- lists ---- */
@@ -303,55 +302,12 @@ static int catch_up_path(struct storage *st, slice path)
     return rc;
 }
 
-bool storage_names_lag(const struct storage_file *f)
-{
-    struct storage *st = f->storage;
-    bool lags = false;
-    pthread_mutex_lock(&st->lock);
-    for (slice dir = storage_parent(slice_str(f->path)); !lags && dir.len > 0; dir = storage_parent(dir)) {
-        const struct storage_file *above = table_get(&st->edited, dir);
-        lags = above != NULL && above->unsynced;
-    }
-    pthread_mutex_unlock(&st->lock);
-    return lags;
-}
-
 int storage_catch_up_names(const struct storage_file *f)
 {
     int rc = 0;
     for (slice dir = storage_parent(slice_str(f->path)); rc == 0 && dir.len > 0; dir = storage_parent(dir))
         rc = catch_up_path(f->storage, dir);
     return rc;
-}
-
-void storage_note_detour(struct storage_file *f, size_t bytes)
-{
-    struct storage *st = f->storage;
-    st->detours += 1 + bytes / DISK_PAGE;
-    if (st->detours < DETOURS_MAX)
-        return;
-    st->detours = 0;
-    pthread_mutex_lock(&st->lock);
-    if (st->laggard == NULL) {
-        st->laggard = f;
-        f->owners++;
-    }
-    pthread_mutex_unlock(&st->lock);
-    if (st->opt.wake_bulk != NULL)
-        st->opt.wake_bulk(st->opt.wake_ctx);
-}
-
-bool storage_sync_laggard(struct storage *st)
-{
-    pthread_mutex_lock(&st->lock);
-    struct storage_file *f = st->laggard;
-    st->laggard = NULL;
-    pthread_mutex_unlock(&st->lock);
-    if (f == NULL)
-        return false;
-    (void)storage_catch_up_names(f); /* After a failure the journal goes on standing in. */
-    storage_file_release(f);
-    return true;
 }
 
 /* The new directory cancels the old one's edits in the journal, its removal among them. */

@@ -59,7 +59,8 @@ struct storage *storage_of(const struct storage_port *);
 /* [any] Reports that a message was erased, of which the journal may have a copy. After a later storage_tick,
  * and at most once a minute, the storage retires and unlinks all its segments. */
 void storage_note_erase(struct storage *);
-/* One thread calls it every second, with the monotonic time in ns. */
+/* One thread calls it every second, with the monotonic time in ns. The segments also go when they are much
+ * larger than the present load needs. */
 void storage_tick(struct storage *, int64_t now);
 /* [any thread] Waits until no job has edits left to apply in that tree or in a directory above it. */
 void storage_await_edits(struct storage *, const char *path);

@@ -12,6 +12,11 @@
 #define SHED_APART   INT64_C(60000000000) /* ns between two retirements because of erases */
 #define SEGMENTS_MAX 16                   /* at which the groups wait for the oldest to retire */
 
+/* The journal may keep an eighth of a segment, and what the present load writes in a minute. */
+#define REVIEW_APART INT64_C(5000000000) /* ns */
+#define KEPT_REVIEWS 12
+#define KEPT_PART    8
+
 #define RIPE  4  /* an old segment is left alone until the next one has that part of its size */
 #define ROOMY 16 /* segments that a disk has room for where their space is written ahead */
 
@@ -307,17 +312,6 @@ int storage_sync_file(struct storage_file *f)
     return sync_if(f, true);
 }
 
-/* An fsync that another thread has begun may be waiting for directories, and the journal covers the bytes. */
-void storage_sync_bytes(struct storage_file *f)
-{
-    if (pthread_mutex_trylock(&f->syncing) != 0)
-        return;
-    int rc = reserve_suspect(f) ? disk_sync(f->file) : 0;
-    if (rc < 0)
-        note_suspect(f->storage, &f->spare, rc);
-    pthread_mutex_unlock(&f->syncing);
-}
-
 int storage_catch_up(struct storage_file *f)
 {
     return sync_if(f, false);
@@ -421,21 +415,37 @@ void storage_note_erase(struct storage *st)
     atomic_store(&st->erased, true);
 }
 
+/* Returns true if the journal's files are much larger than the present load needs. They have at most the
+ * bytes that were written since the last shedding, and two segments. */
+static bool is_oversized(struct storage *st, int64_t now)
+{
+    if (now < st->tick.review_after)
+        return false;
+    uint64_t total = st->journaled, recent = total - st->tick.at_review, held = total - st->tick.at_shed;
+    st->tick.review_after = now + REVIEW_APART;
+    st->tick.at_review = total;
+    if (held > 2 * st->opt.journal_bytes)
+        held = 2 * st->opt.journal_bytes;
+    return held > st->opt.journal_bytes / KEPT_PART + KEPT_REVIEWS * recent;
+}
+
 void storage_tick(struct storage *st, int64_t now)
 {
     unsigned quiet = atomic_load(&st->quiet);
     if (quiet < QUIET_DUE && atomic_compare_exchange_strong(&st->quiet, &quiet, quiet + 1) &&
         quiet + 1 == QUIET_DUE && st->opt.wake != NULL)
         st->opt.wake(st->opt.wake_ctx);
-    if (now < st->shed_after || !atomic_exchange(&st->erased, false))
+    if (now >= st->tick.shed_after && atomic_exchange(&st->erased, false))
+        st->tick.shed_after = now + SHED_APART;
+    else if (!is_oversized(st, now))
         return;
-    st->shed_after = now + SHED_APART;
+    st->tick.at_shed = st->journaled;
     atomic_store(&st->shed_due, true);
     if (st->opt.wake != NULL)
         st->opt.wake(st->opt.wake_ctx);
 }
 
-void storage_shed_erased(struct storage *st)
+void storage_shed_segments(struct storage *st)
 {
     if (!atomic_load(&st->shed_due))
         return;

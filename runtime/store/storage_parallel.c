@@ -41,27 +41,3 @@ void storage_in_parallel(const struct storage *st, const struct storage_calls *c
         pthread_join(threads[--started], NULL);
     pthread_mutex_destroy(&s.lock);
 }
-
-struct side {
-    void (*run)(void *);
-    void *ctx;
-};
-
-static void *run_side(void *ctx)
-{
-    const struct side *s = ctx;
-    s->run(s->ctx);
-    return NULL;
-}
-
-void storage_side_by_side(void (*first)(void *), void (*second)(void *), void *ctx)
-{
-    struct side s = {second, ctx};
-    pthread_t thread;
-    bool started = pthread_create(&thread, NULL, run_side, &s) == 0;
-    first(ctx);
-    if (started)
-        pthread_join(thread, NULL);
-    else
-        second(ctx);
-}

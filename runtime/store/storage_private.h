@@ -106,9 +106,7 @@ struct storage {
     struct suspect *suspects;      /* under the lock */
     struct storage_file *released; /* under the lock: files that dirty lists alone keep open */
     pthread_mutex_t claim_lock;    /* for the journal's claims */
-    struct storage_file
-        *laggard;   /* under the lock: a lone busy block whose names are to be synced, or NULL */
-    size_t detours; /* pages that needed the journal only for such names, since the last one */
+    int64_t fence_paid_until;      /* monotonic ns; see check_fence */
     struct journal *journal;
     struct dirty_list *dirty; /* oldest first; the last is the present segment's */
     bool journal_broken;      /* a write to it failed: the next group begins a new segment */
@@ -117,7 +115,11 @@ struct storage {
     atomic_int removal_rc;        /* of the last one */
     atomic_bool stopped_growing;  /* see storage_stop_growing */
     atomic_bool erased, shed_due; /* see storage_note_erase */
-    int64_t shed_after;           /* belongs to storage_tick's thread */
+    _Atomic uint64_t journaled;   /* the bytes of all groups so far */
+    struct {
+        int64_t shed_after, review_after;
+        uint64_t at_review, at_shed; /* values of `journaled` */
+    } tick;                          /* belongs to storage_tick's thread */
     /* The seconds since the last group of the journal, up to QUIET_DONE; see storage_confirm_journal. */
     atomic_uint quiet;
     uint64_t shed_through; /* the segments up to this generation are unlinked as soon as possible */
@@ -148,11 +150,6 @@ struct storage_calls {
 /* Runs all items, about `count` of them, on several threads if that pays. Returns when all are done. */
 void storage_in_parallel(const struct storage *st, const struct storage_calls *calls, size_t count);
 
-/* Runs the two functions at the same time, the second on a new thread. If none starts, it runs afterwards. */
-void storage_side_by_side(void (*first)(void *), void (*second)(void *), void *ctx);
-
-/* Syncs the bytes of a block, but not its name. A failure makes the block a suspect. */
-void storage_sync_bytes(struct storage_file *f);
 /* Sync a file, and know of it when that fails. */
 int storage_sync_file(struct storage_file *f);
 /* The same unless the file is durable already. Waits for a sync that another thread has begun. */
@@ -170,8 +167,8 @@ int storage_list_dirty(struct storage *st, struct storage_file *f);
 int storage_list_file(struct storage *st, struct storage_file *f);
 /* There is a segment that takes entries; a new one when the present is full or broken. */
 int storage_ready_segment(struct storage *st);
-/* Begins a new segment if the others are due to go because of an erase. */
-void storage_shed_erased(struct storage *st);
+/* Begins a new segment if storage_tick has decided that the others go. */
+void storage_shed_segments(struct storage *st);
 /* Calls journal_confirm if the journal has had no group between two calls of storage_tick. */
 enum { QUIET_DUE = 2, QUIET_DONE };
 void storage_confirm_journal(struct storage *st);
@@ -213,15 +210,8 @@ int storage_sync_path(struct disk *, const char *path, bool *is_file);
 int storage_sync_edited(struct storage_file *f);
 /* Removes a file or a tree without an fsync, meta.inf first. */
 int storage_remove_path(struct disk *, const char *path);
-/* Returns true if the journal stands in for a directory above the file. An fsync of the file alone would not
- * make its bytes durable then. */
-bool storage_names_lag(const struct storage_file *f);
-/* Counts a group of that file alone which the journal takes for this reason. After some pages, the
- * directories are synced in the background, so that a lone stream is not written twice for long. */
-void storage_note_detour(struct storage_file *f, size_t bytes);
-/* [bulk thread, if there is one] Does that. Returns false if there was nothing to do. */
-bool storage_sync_laggard(struct storage *st);
-/* Syncs those directories. */
+/* Syncs the directories above the file for which the journal stands in. Without that, an fsync of the file
+ * would not make its bytes durable. */
 int storage_catch_up_names(const struct storage_file *f);
 bool storage_is_within(slice path, slice dir);
 

@@ -247,12 +247,12 @@ def copy_twice(p):
 
 def copy_once(p):
     _, port = p.serve(f"{ACCOUNTS}jetstream {{ store_dir: busy }}")
-    p.run("stream", "add", "KEYS", "--max-msgs-per-subject", "1", "--max-bytes", "100000")
+    p.run("stream", "add", "KEYS", "--max-msgs-per-subject", "1")
     c = Client(port, SHOP)
     c.call("KEYS", 1)
     shutil.copytree(p.dir / "busy", p.dir / "backup")
-    for n in range(2, 3000):
-        c.call("KEYS", n)
+    for _ in range(100):
+        c.call("KEYS", "Values of this size bypass the journal." * 3000)
     shutil.copy(p.dir / "busy/jetstream/midge.journal.01", p.dir / "backup/jetstream")
     verified = subprocess.run([MIDGE, "store", "verify", "backup"], cwd=p.dir, capture_output=True, text=True)
     assert verified.returncode == 2 and "KEYS lacks writes that the journal relies on" in verified.stdout, verified

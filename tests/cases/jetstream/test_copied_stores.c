@@ -8,11 +8,12 @@
 #include "sim/volume_snapshot.h"
 #include "unit.h"
 
-#define ROOT    "/data/jetstream"
-#define COPY    LIVE_COPY_DIR "/jetstream"
-#define JOURNAL "midge.journal.01"
-#define MISFIT  "journal does not fit"
-#define BUCKET  "\"max_msgs_per_subject\":1,\"max_bytes\":127000"
+#define ROOT         "/data/jetstream"
+#define COPY         LIVE_COPY_DIR "/jetstream"
+#define JOURNAL      "midge.journal.01"
+#define NEXT_JOURNAL "midge.journal.02"
+#define MISFIT       "journal does not fit"
+#define BUCKET       "\"max_msgs_per_subject\":1,\"max_bytes\":127000"
 
 enum { KEYS = 20, VALUE = 300 };
 
@@ -91,7 +92,7 @@ static bool is_healthy(unsigned server)
     return rig_await_monitor(r, server, "HEALTHZ", "\"status\":\"ok\"");
 }
 
-/* One at a time, so that the stream soon fsyncs its own block and bypasses the journal. */
+/* One at a time, so that each value has a commit of its own. */
 static void put_values(unsigned first, unsigned last)
 {
     for (unsigned n = first; n <= last; n++)
@@ -323,13 +324,18 @@ static void a_consumer_continues_from_the_further_of_its_files(void)
     }
 }
 
+/* Values of this size bypass the journal, which gets only the names and removals of their blocks. */
 static void check_journal_read_last(const char *jetstream)
 {
+    enum { LARGE = 100000 };
     open_rig(1, jetstream);
-    CU_ASSERT(configure("CREATE", "S", BUCKET) && configure("CREATE", "T", "\"max_msgs\":5"));
-    put_values(1, KEYS);
-    live_copy_all(r->servers[0]);
-    put_values(KEYS + 1, 15 * KEYS);
+    CU_ASSERT(configure("CREATE", "S", "\"max_msgs_per_subject\":1") &&
+              configure("CREATE", "T", "\"max_msgs\":5"));
+    for (unsigned n = 1; n <= 8 * KEYS; n++) {
+        CU_ASSERT_FATAL(rig_publish(r, 0, n, n, KEYS, LARGE));
+        if (n == KEYS)
+            live_copy_all(r->servers[0]);
+    }
     rig_run(r, 3 * RIG_SECOND);
     CU_ASSERT(configure("UPDATE", "T", "\"max_msgs\":7"));
     copy_file(0, ROOT "/" JOURNAL, COPY "/" JOURNAL);
@@ -348,6 +354,41 @@ static void a_journal_that_was_read_last_removes_nothing(void)
 {
     check_journal_read_last("");
     check_journal_read_last("key: secret");
+}
+
+static void a_journal_that_follows_a_retired_one_removes_nothing(void)
+{
+    open_rig(1, "");
+    CU_ASSERT(configure("CREATE", "S", BUCKET));
+    put_values(1, KEYS);
+    live_copy_all(r->servers[0]);
+    put_values(KEYS + 1, 3 * KEYS);
+    /* An erase retires the segment, so the copy has those values neither in the block nor in the journal. */
+    CU_ASSERT(
+        rig_expect(r, 0, "$JS.API.STREAM.MSG.DELETE.S", text_of("{\"seq\":%d}", 3 * KEYS), "\"success\""));
+    rig_run(r, 3 * RIG_SECOND);
+    put_values(3 * KEYS + 1, 15 * KEYS);
+    rig_run(r, 3 * RIG_SECOND);
+    copy_file(0, ROOT "/" NEXT_JOURNAL, COPY "/" NEXT_JOURNAL);
+    start_on_copy();
+    CU_ASSERT(has_messages("S", KEYS));
+    CU_ASSERT(is_healthy(0) && logged(MISFIT));
+    close_rig();
+}
+
+static void a_whole_journal_that_was_read_last_completes_the_copy(void)
+{
+    open_rig(1, "");
+    CU_ASSERT(configure("CREATE", "S", BUCKET));
+    put_values(1, KEYS);
+    live_copy_all(r->servers[0]);
+    put_values(KEYS + 1, 15 * KEYS);
+    rig_run(r, 3 * RIG_SECOND);
+    copy_file(0, ROOT "/" JOURNAL, COPY "/" JOURNAL);
+    start_on_copy();
+    CU_ASSERT(has_messages("S", KEYS) && strstr(r->reply, text_of("\"last_seq\":%d,", 15 * KEYS)) != NULL);
+    CU_ASSERT(is_healthy(0) && !logged(MISFIT));
+    close_rig();
 }
 
 /* The block and blocks.db are later than the journal's first key of that block. */
@@ -520,6 +561,8 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_copy_without_any_block_reports_its_loss),
     UNIT_TEST(a_consumer_continues_from_the_further_of_its_files),
     UNIT_TEST(a_journal_that_was_read_last_removes_nothing),
+    UNIT_TEST(a_journal_that_follows_a_retired_one_removes_nothing),
+    UNIT_TEST(a_whole_journal_that_was_read_last_completes_the_copy),
     UNIT_TEST(a_key_of_the_journal_does_not_replace_the_one_that_opens_the_block),
     UNIT_TEST(one_restored_directory_costs_the_others_nothing_after_a_power_cut),
     UNIT_TEST(a_later_raft_snapshot_removes_no_key),

@@ -128,7 +128,8 @@ static void a_cut_end_of_the_last_block_is_reported_after_some_minutes(void)
         CU_ASSERT(rig_await(r, 0, "$JS.API.STREAM.INFO.S", "", text_of("\"messages\":%u,", subjects)));
         rig_stop(r, 0);
         rig_start(r, 0);
-        CU_ASSERT(rig_await(r, 0, "s.0", "", "\"seq\"") && rig_await(r, 0, "s.0", "cut", "\"seq\""));
+        CU_ASSERT(rig_await(r, 0, "s.0", "", "\"seq\""));
+        sim_client_send(rig_client(r, 0, false), "PUB s.0 100000\r\n%100000s\r\n", "bypasses the journal");
         rig_run(r, 160 * RIG_SECOND);
         crash();
         CU_ASSERT_EQUAL(files_read(disk_of(0), RIG_STREAM_DIR "/msgs/1.blk", UINT32_MAX, &file), STORE_OK);
@@ -275,11 +276,13 @@ static void an_incomplete_end_of_the_journal_is_reported(void)
     }
 }
 
-static void an_incomplete_end_of_the_last_block_is_reported(void)
+/* With a sync interval the journal does not have the record. */
+static void check_incomplete_end(bool journaled)
 {
     for (size_t cut = 0; cut < 36; cut += 7) {
         struct byte_buf file = {0};
-        open_rig(1, "");
+        const bool lost = cut > 0 && !journaled;
+        open_rig(1, journaled ? "" : "sync_interval: \"1h\"");
         CU_ASSERT(create("") && rig_await(r, 0, "s.0", "", "\"seq\":1}"));
         rig_stop(r, 0);
         rig_start(r, 0);
@@ -291,11 +294,16 @@ static void an_incomplete_end_of_the_last_block_is_reported(void)
                         STORE_OK);
         buf_free(&file);
         rig_start(r, 0);
-        CU_ASSERT(
-            rig_await(r, 0, "$JS.API.STREAM.INFO.S", "", cut > 0 ? "\"messages\":2," : "\"messages\":3,"));
-        CU_ASSERT_EQUAL(logged("after sequence 2, are incomplete"), cut > 0);
+        CU_ASSERT(rig_await(r, 0, "$JS.API.STREAM.INFO.S", "", lost ? "\"messages\":2," : "\"messages\":3,"));
+        CU_ASSERT_EQUAL(logged("after sequence 2, are incomplete"), lost);
         close_rig();
     }
+}
+
+static void an_incomplete_end_of_the_last_block_is_reported(void)
+{
+    check_incomplete_end(false);
+    check_incomplete_end(true);
 }
 
 /* ---- missing files ---- */

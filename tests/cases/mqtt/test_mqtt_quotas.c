@@ -249,9 +249,11 @@ static void fill_disk(unsigned server, uint64_t bytes)
     disk_close(f);
 }
 
-/* Fills each disk. The restart makes the servers measure them. */
+/* Fills each disk. The first restart frees the journals, and the second makes the servers measure the space.
+ */
 static void leave_free(uint64_t bytes)
 {
+    restart_all();
     for (unsigned i = 0; i < count; i++)
         fill_disk(i, bytes);
     restart_all();

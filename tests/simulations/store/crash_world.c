@@ -516,7 +516,7 @@ void crash_make_world(struct crash_world *m)
     sim_disk_on_call(m->disk, on_call, m);
     m->so = (struct storage_options){.disk = sim_disk_base(m->disk),
                                      .dir = "/js",
-                                     .journal_above = 1 + (unsigned)crash_below(m, 2),
+                                     .journal_above = (unsigned)crash_below(m, 2),
                                      .journal_bytes = 2000 + crash_below(m, 20000),
                                      .ahead = crash_one_in(m, 2),
                                      .set_aside = on_misfits,

@@ -237,7 +237,7 @@ void rot_make_world(struct rot_world *m)
     sim_disk_mkdirs(m->disk, "/js");
     m->so = (struct storage_options){.disk = sim_disk_base(m->disk),
                                      .dir = "/js",
-                                     .journal_above = 1 + (unsigned)rot_below(m, 2),
+                                     .journal_above = (unsigned)rot_below(m, 2),
                                      .journal_bytes = 2000 + rot_below(m, 20000),
                                      .wake = on_wake,
                                      .wake_ctx = m,

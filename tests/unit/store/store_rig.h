@@ -23,6 +23,7 @@ struct rig {
     struct file_store_options o;
     struct store *s;
     uint64_t journal_bytes; /* 0: as the storage likes */
+    unsigned journal_above; /* 1: a lone block is synced itself, as on a nearly full disk */
     size_t cache_bytes;     /* 0: room for everything */
     int64_t msgs;           /* the sum of what `changed` has reported */
     unsigned failures;
@@ -71,7 +72,7 @@ static inline enum store_rc try_up(struct rig *r)
 {
     struct storage_options so = {.disk = r->disk,
                                  .dir = "/js",
-                                 .journal_above = 1,
+                                 .journal_above = r->journal_above,
                                  .journal_bytes = r->journal_bytes,
                                  .wake = on_wake,
                                  .wake_ctx = r,

@@ -231,8 +231,8 @@ static void stage_a_block(uint64_t seed)
     start(seed, LARGE, false, false);
     append(3 * PER_BLOCK);
     rig.o.summary_min = UINT64_MAX; /* The callers count the calls of the swap alone. */
-    reopen(&rig);
     remove_range(2, PER_BLOCK, 10, STORE_REMOVE);
+    reopen(&rig);
     maintain(rig.s);
     run_jobs(&rig);
 }

@@ -140,7 +140,8 @@ static void test_seen_after_a_kill(void)
         up(&r);
         put(&r, "aa");
         CU_ASSERT_EQUAL(store_sync_now(r.s), STORE_OK);
-        down(&r); /* Once its name is durable, a lone block is synced without the journal. */
+        down(&r);
+        r.journal_above = 1;
         up(&r);
         put(&r, "a");
         fail_syncs(&r, "/js/S/msgs/1.blk", 0, 1);

@@ -344,7 +344,8 @@ static void test_failed_write(void)
         up(&r);
         put(&r, "aa");
         CU_ASSERT_EQUAL(store_sync_now(r.s), STORE_OK);
-        down(&r); /* Once its name is durable, a lone block is synced without the journal. */
+        down(&r);
+        r.journal_above = 1;
         up(&r);
         fail(&r, SIM_OP(ops[seed % 2]), "*.blk", 0, 0);
         for (unsigned i = 1; i <= 3; i++) {

@@ -73,7 +73,7 @@ static void test_full(void)
     CU_ASSERT_EQUAL_FATAL(posix_fallocate(fd, 0, 300000), 0);
     close(fd);
     struct fixture f = {.disk = disk_posix()};
-    struct storage_options so = {.disk = f.disk, .dir = dir};
+    struct storage_options so = {.disk = f.disk, .dir = dir, .journal_bytes = 16000};
     CU_ASSERT_EQUAL_FATAL(storage_open(&so, &f.storage), 0);
     f.host = (struct store_host){.disk = f.disk,
                                  .port = storage_port_new(f.storage, NULL, NULL),

@@ -114,11 +114,13 @@ static void the_sequences_of_lost_full_blocks_are_not_used_again(void)
     stop(&r);
 }
 
-/* The journal has the name and the first records of a lone stream's block, but not the later ones. */
+/* The journal has the name and the first records of a block, but not the later ones, which were synced there.
+ */
 static void a_replay_does_not_hide_a_lost_last_block(void)
 {
     struct rig r;
     start(&r, 1);
+    r.journal_above = 1;
     r.o.block_size = STORE_BLOCK_MAX;
     up(&r);
     for (int i = 0; i < 100; i++) {

@@ -176,6 +176,7 @@ static uint64_t written_by_erase(unsigned msgs)
     struct rig r;
     start(&r, 1);
     r.o.block_size = STORE_BLOCK_MAX;
+    r.journal_above = 1; /* The count is of the block's bytes. */
     up(&r);
     for (unsigned i = 0; i < msgs; i++)
         put(&r, "a");

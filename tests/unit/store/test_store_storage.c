@@ -558,63 +558,6 @@ static void test_notified_before_done(void)
     sweep(&w.m);
 }
 
-/* A real disk that counts the fsyncs of blocks. */
-static struct disk_ops counting_ops;
-static atomic_uint block_syncs;
-
-static int sync_counted(struct disk_file *f)
-{
-    block_syncs++;
-    return disk_posix()->ops->sync(f);
-}
-
-static int open_counted(struct disk *d, const char *path, int flags, struct disk_file **out)
-{
-    int rc = disk_posix()->ops->open(d, path, flags, out);
-    if (rc == 0 && strstr(path, ".blk") != NULL)
-        (*out)->ops = &counting_ops;
-    return rc;
-}
-
-/* Also while the journal stands in for the names of a new stream. */
-static void test_a_lone_stream_is_synced_in_its_block(void)
-{
-    struct disk disk = {&counting_ops};
-    struct storage *storage;
-    struct storage_file *file;
-    char top[] = "/tmp/midge-lone-XXXXXX", dir[64];
-    counting_ops = *disk_posix()->ops;
-    counting_ops.open = open_counted;
-    counting_ops.sync = sync_counted;
-    CU_ASSERT_PTR_NOT_NULL_FATAL(mkdtemp(top));
-    snprintf(dir, sizeof dir, "%s/S", top);
-    CU_ASSERT_EQUAL_FATAL(
-        storage_open(&(struct storage_options){.disk = &disk, .dir = top, .parallel = true}, &storage), 0);
-    struct storage_port *port = storage_port_new(storage, NULL, NULL);
-    struct storage_job create = {.dir = dir, .sync = true};
-    storage_edits_add(&create.edits, JOURNAL_MKDIR, dir, "msgs", 1, SLICE_EMPTY);
-    CU_ASSERT_EQUAL(storage_run_job(port, &create), 0);
-    storage_edits_free(&create.edits);
-    CU_ASSERT_EQUAL_FATAL(storage_file_open(port, dir, 1, true, &file), 0);
-    for (unsigned i = 0; i < 3; i++) {
-        const struct storage_write write = {.file = file, .at = i, .ptr = (const uint8_t *)"x", .len = 1};
-        struct storage_job job = {.writes = &write, .write_count = 1, .sync = true};
-        CU_ASSERT(storage_run_job(port, &job) == 0 && job.journaled && block_syncs == i + 1);
-    }
-    /* One large group is reason enough to sync the names, so the next one is written only once. */
-    static const uint8_t large[200000];
-    for (unsigned i = 0; i < 2; i++) {
-        const struct storage_write write = {
-            .file = file, .at = 3 + i * sizeof large, .ptr = large, .len = sizeof large};
-        struct storage_job job = {.writes = &write, .write_count = 1, .sync = true};
-        CU_ASSERT(storage_run_job(port, &job) == 0 && job.journaled == (i == 0));
-    }
-    storage_file_release(file);
-    storage_port_free(port);
-    CU_ASSERT_EQUAL(storage_close(storage), 0);
-    CU_ASSERT_EQUAL(files_remove_tree(disk_posix(), top), STORE_OK);
-}
-
 static int rmdir_as_on_nfs(struct disk *d, const char *path)
 {
     return strstr(path, "/S/msgs") != NULL ? -ENOTEMPTY : disk_posix()->ops->rmdir(d, path);
@@ -647,7 +590,6 @@ static void test_a_stream_is_removed_where_open_files_stay(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(test_a_stream_is_removed_where_open_files_stay),
-    UNIT_TEST(test_a_lone_stream_is_synced_in_its_block),
     UNIT_TEST(test_marks),
     UNIT_TEST(test_full_blocks_are_written),
     UNIT_TEST(test_journal_saves),

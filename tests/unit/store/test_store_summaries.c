@@ -308,7 +308,7 @@ static void test_lost_and_damaged_summaries_cost_only_their_blocks(void)
     uint64_t in_last_page = size_of("5.fss") - 20;
     CU_ASSERT_EQUAL(sim_disk_flip(rig.disk, path_of("5.fss"), in_last_page, 1), 0);
     kill_and_start();
-    check_read(12 * BLOCK);
+    check_read(13 * BLOCK); /* That includes the last block once more, for the replay of the journal. */
     CU_ASSERT_EQUAL(count_from("secret.99.x", 2901), 31);
     CU_ASSERT_EQUAL(size_of("3.fss") + size_of("4.fss") + size_of("5.fss"), 0);
     settle();

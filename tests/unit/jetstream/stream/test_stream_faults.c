@@ -214,12 +214,8 @@ static bool up(struct world *w)
                                                 .max_msg_size = -1,
                                                 .allow_atomic = true,
                                                 .duplicate_window = 120000000000};
-    struct storage_options so = {.disk = sim_disk_base(w->sim),
-                                 .dir = "/js",
-                                 .journal_above = 1,
-                                 .wake = on_wake,
-                                 .wake_ctx = w,
-                                 .help = on_help};
+    struct storage_options so = {
+        .disk = sim_disk_base(w->sim), .dir = "/js", .wake = on_wake, .wake_ctx = w, .help = on_help};
     struct stream_options o = {
         .config = &config,
         .max_payload = 1 << 20,
