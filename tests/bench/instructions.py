@@ -103,7 +103,9 @@ def publish(window: int, data: bytes = KIB, **config: object) -> Callable[[World
 async def filled_stream(w: World) -> Client:
     client = await w.connect(w.near)
     await w.create(client, subjects=["s.*"], allow_direct=True)
-    await exchange(await w.connect(w.near), lambda n: b"s.%d" % n, SMALL, STORED)()
+    filler = await w.connect(w.near)
+    await exchange(filler, lambda n: b"s.%d" % n, SMALL, STORED)()
+    filler.writer.close()  # It would get the replies of the load, too.
     return client
 
 

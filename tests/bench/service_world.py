@@ -33,7 +33,8 @@ class Client:
         self.inbox, self.numbers = b"_INBOX." + os.urandom(6).hex().encode(), itertools.count(1)
         self.handlers: dict[bytes, Callable[[Message], None]] = {}
         self.waiting: dict[bytes, asyncio.Future[Message]] = {}
-        writer.write(b'CONNECT {"verbose":false,"headers":true,"no_responders":true}\r\nSUB %s.* 0\r\n' % self.inbox)
+        writer.write(b'CONNECT {"verbose":false,"pedantic":false,"headers":true,"no_responders":true}\r\n'
+                     b"SUB %s.* 0\r\n" % self.inbox)
 
     async def read(self) -> None:
         while words := (await self.reader.readline()).split():
