@@ -14,7 +14,7 @@
 
 #define SEGMENT_BYTES (64ULL << 20)
 #define LIGHT_BYTES   (512u << 10)
-#define JOURNALED_MAX (96u << 10)       /* bytes of a group that has only one block */
+#define JOURNALED_MAX (16u << 10)       /* bytes of a group that has only one block */
 #define MEASURE_EACH  (64u << 10)       /* bytes of journal between two looks at the free space */
 #define FENCE_APART   INT64_C(10000000) /* ns */
 #define FENCE_BURST   100

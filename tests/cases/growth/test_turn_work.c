@@ -276,7 +276,7 @@ static void test_a_long_delivery_takes_one_run_in_a_turn(void)
  */
 static void test_jobs_compact_one_block_after_the_other(void)
 {
-    enum { SIZE = 100000, FULL_BLOCKS = 4 }; /* Messages of this size take no space in the journal. */
+    enum { SIZE = 50000, FULL_BLOCKS = 4 };
     start("");
     for (unsigned i = 0; i < FULL_BLOCKS * STORE_BLOCK_MAX / SIZE + 10; i++) {
         sim_client_send(client, "PUB s.%s reply %d\r\n%*u\r\n", i % 10 == 0 ? "stays" : "goes", SIZE, SIZE,

@@ -15,7 +15,8 @@
 #include <unistd.h>
 
 #define MS        INT64_C(1000000)
-#define JOURNALED (96 << 10)
+#define JOURNALED (16 << 10)
+#define LARGE     (48 << 10)
 #define SEGMENT   (UINT64_C(3) << 20)
 
 static struct {
@@ -25,8 +26,8 @@ static struct {
     struct env env;
     struct storage *storage;
     struct storage_port *port;
-    struct storage_file *block;
-    uint64_t size; /* of the block */
+    struct storage_file *block, *second;
+    uint64_t size; /* the bytes of all commits */
     unsigned block_syncs, looks;
     int64_t now;
 } w;
@@ -66,6 +67,7 @@ static void open_stream(void)
     CU_ASSERT_EQUAL(storage_run_job(w.port, &create), 0);
     storage_edits_free(&create.edits);
     CU_ASSERT_EQUAL_FATAL(storage_file_open(w.port, dir, 1, true, &w.block), 0);
+    CU_ASSERT_EQUAL_FATAL(storage_file_open(w.port, dir, 2, true, &w.second), 0);
 }
 
 static void start(void)
@@ -97,6 +99,7 @@ static void stop(void)
 {
     fence_set(disk_fence(w.disk), NULL, NULL, 0);
     storage_file_release(w.block);
+    storage_file_release(w.second);
     storage_port_free(w.port);
     CU_ASSERT_EQUAL(storage_close(w.storage), 0);
     descriptors_free(w.disk);
@@ -109,16 +112,23 @@ static void let_run(void)
     }
 }
 
-static int commit(size_t len)
+/* Writes `len` bytes to each of one or two blocks. */
+static int commit_to(size_t blocks, size_t len)
 {
-    static const uint8_t bytes[256 << 10];
-    const struct storage_write write = {.file = w.block, .at = w.size, .ptr = bytes, .len = len};
-    struct storage_job job = {.writes = &write, .write_count = 1, .sync = true};
+    static const uint8_t bytes[LARGE];
+    const struct storage_write writes[] = {{.file = w.block, .at = w.size, .ptr = bytes, .len = len},
+                                           {.file = w.second, .at = w.size, .ptr = bytes, .len = len}};
+    struct storage_job job = {.writes = writes, .write_count = blocks, .sync = true};
     int rc = storage_run_job(w.port, &job);
-    CU_ASSERT(rc < 0 || job.journaled == (len <= JOURNALED));
-    w.size += len;
+    CU_ASSERT(rc < 0 || job.journaled == (blocks > 1 || len <= JOURNALED));
+    w.size += blocks * len;
     let_run();
     return rc;
+}
+
+static int commit(size_t len)
+{
+    return commit_to(1, len);
 }
 
 static uint64_t journal_bytes(void)
@@ -180,7 +190,7 @@ static void large_groups_write_no_zeros_ahead(void)
 {
     start();
     for (int i = 0; i < 25; i++)
-        CU_ASSERT_EQUAL(commit(JOURNALED), 0);
+        CU_ASSERT_EQUAL(commit_to(2, LARGE), 0);
     CU_ASSERT(journal_bytes() < w.size + (16 << 10));
     for (int i = 0; i < 40; i++)
         CU_ASSERT_EQUAL(commit(100), 0);
@@ -191,7 +201,7 @@ static void large_groups_write_no_zeros_ahead(void)
 static void play_seconds(int seconds, size_t bytes_in_each)
 {
     for (int i = 0; i < seconds; i++) {
-        CU_ASSERT_EQUAL(commit(bytes_in_each), 0);
+        CU_ASSERT_EQUAL(commit_to(2, bytes_in_each), 0);
         w.now += 1000 * MS;
         storage_tick(w.storage, w.now);
         let_run();
@@ -201,7 +211,7 @@ static void play_seconds(int seconds, size_t bytes_in_each)
 static void the_journal_shrinks_when_the_load_does(void)
 {
     start();
-    play_seconds(100, JOURNALED);
+    play_seconds(100, LARGE);
     CU_ASSERT(journal_bytes() > SEGMENT);
     play_seconds(11, 100);
     CU_ASSERT(journal_bytes() < SEGMENT / 8);
