@@ -200,9 +200,11 @@ static bool damage_some(struct simulation *g)
         unsigned n = count < SERVERS ? block + draw(g, 2) : 2 * i;
         repair_damage(&g->rig, (first + i) % SERVERS, how, n, draw(g, 100));
     }
-    if (count == 1 && draw(g, 2) == 0) /* The Go server or an earlier release has had the store. */
-        (void)disk_unlink(sim_disk_base(sim_server_disk(g->rig.servers[first])),
-                          RIG_STREAM_DIR "/msgs/" INVENTORY_WITNESS);
+    if (count == 1 && draw(g, 2) == 0) { /* The Go server or an earlier release has crashed on the store. */
+        struct disk *disk = sim_disk_base(sim_server_disk(g->rig.servers[first]));
+        (void)disk_unlink(disk, RIG_STREAM_DIR "/msgs/" INVENTORY_WITNESS);
+        (void)disk_unlink(disk, RIG_STREAM_DIR "/msgs/index.db");
+    }
     if (count == 1 && !publish(g, (first + 1) % SERVERS, 20))
         return false;
     for (unsigned i = 0; i < count; i++)
