@@ -311,12 +311,15 @@ enum store_rc inventory_release(struct file_store *fs)
     return fs->upkeep.out ? STORE_OK : inventory_withdraw(fs);
 }
 
-static bool claims_more_than(const struct block *b, uint64_t size)
+/* A full block must not grow either. After a crash, a start would take the larger file for a copy from before
+ * a compaction, and skip the journal's later messages (store/journal_fit_blocks.c). */
+static bool contradicts_size(const struct block *b, uint64_t size)
 {
     const struct inventory *v = &b->fs->inventory;
     const struct listed_block *e = block_list_find(&v->listed, b->index);
-    return v->state == INVENTORY_CURRENT ? e != NULL && (e->size > size || is_for_swap(e))
-                                         : v->state != INVENTORY_NONE;
+    if (v->state != INVENTORY_CURRENT)
+        return v->state != INVENTORY_NONE;
+    return e != NULL && (e->size > size || is_for_swap(e) || (e->sealed && e->size > 0 && e->size < size));
 }
 
 static bool allows_swap(const struct block *b, uint64_t last)
@@ -347,7 +350,7 @@ enum store_rc inventory_release_now(const struct block *b, uint64_t size)
     struct listed_block *e = block_list_find(&v->listed, b->index);
     v->direct_block = v->direct_block == b->index ? 0 : v->direct_block;
     if (fs->block_count > 0 && last_block(fs)->index >= b->index)
-        return claims_more_than(b, size) ? inventory_withdraw(fs) : STORE_OK;
+        return contradicts_size(b, size) ? inventory_withdraw(fs) : STORE_OK;
     if (e != NULL && (e->size > size || is_for_swap(e))) {
         e->size = 0;
         v->state = INVENTORY_OUTDATED;

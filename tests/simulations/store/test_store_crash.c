@@ -78,9 +78,9 @@ static void test_bad_summaries(void)
 /* Histories that once lost or revived a message, or raised a false alarm. */
 static void test_former_failures(void)
 {
-    static const uint64_t seeds[] = {109,     496,     1208,    1225,    248,     874,     1313,
-                                     1377,    2435,    881045,  881378,  883341,  7100014, 7100862,
-                                     7301535, 7402345, 7500406, 7404895, 7503068, 7800618, 7700338};
+    static const uint64_t seeds[] = {109,     496,     1208,    1225,    248,     874,     1313,    1377,
+                                     2435,    881045,  881378,  883341,  7100014, 7100862, 7301535, 7402345,
+                                     7500406, 7404895, 7503068, 7800618, 7700338, 70381};
     for (size_t i = 0; i < 3 * sizeof seeds / sizeof seeds[0]; i++) {
         char report[512];
         struct crash_model_counts c = {0};
