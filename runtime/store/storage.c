@@ -15,6 +15,7 @@
 #define SEGMENT_BYTES (64ULL << 20)
 #define LIGHT_BYTES   (512u << 10)
 #define JOURNALED_MAX (16u << 10)       /* bytes of a group that has only one block */
+#define SMALL_BLOCK   (256u << 10)      /* bytes */
 #define MEASURE_EACH  (64u << 10)       /* bytes of journal between two looks at the free space */
 #define FENCE_APART   INT64_C(10000000) /* ns */
 #define FENCE_BURST   100
@@ -481,11 +482,15 @@ static int check_fence(struct storage *st)
     return fence_check(fence);
 }
 
-/* The journal syncs faster than a block that grows, unless writing the bytes twice takes longer. On a full
- * disk a block has reserved space for its tombstones, but the journal may not be able to grow. */
+/* The journal syncs faster than a block that grows, unless writing the bytes twice takes longer. A block's
+ * first fsync also needs those of its directories and of blocks.db, which does not pay for a small block. On
+ * a full disk a block has reserved space for its tombstones, but the journal may not be able to grow. */
 static bool gains_from_own_sync(const struct storage *st, const struct storage_job *jobs)
 {
-    return bytes_of(jobs) > JOURNALED_MAX || (storage_is_scarce(st) && storage_is_full(st));
+    bool is_large = false;
+    for (const struct storage_job *j = jobs; j != NULL; j = j->next)
+        is_large |= j->write_count > 0 && j->writes[0].at + j->writes[0].len > SMALL_BLOCK;
+    return (is_large && bytes_of(jobs) > JOURNALED_MAX) || (storage_is_scarce(st) && storage_is_full(st));
 }
 
 static void run_group(struct storage *st, struct storage_job *jobs)

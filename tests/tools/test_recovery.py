@@ -257,7 +257,7 @@ def copy_once(p):
     verified = subprocess.run([MIDGE, "store", "verify", "backup"], cwd=p.dir, capture_output=True, text=True)
     assert verified.returncode == 2 and "KEYS lacks writes that the journal relies on" in verified.stdout, verified
     p.serve(f"{ACCOUNTS}jetstream {{ store_dir: backup }}")
-    assert len(values(p, "KEYS")) == 1
+    assert len(p.run("stream", "view", "KEYS", "--raw", "--count", "-1").splitlines()) == 1
 
 
 def main():

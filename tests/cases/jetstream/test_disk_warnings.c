@@ -129,7 +129,7 @@ static void a_cut_end_of_the_last_block_is_reported_after_some_minutes(void)
         rig_stop(r, 0);
         rig_start(r, 0);
         CU_ASSERT(rig_await(r, 0, "s.0", "", "\"seq\""));
-        sim_client_send(rig_client(r, 0, false), "PUB s.0 100000\r\n%100000s\r\n", "bypasses the journal");
+        sim_client_send(rig_client(r, 0, false), "PUB s.0 300000\r\n%300000s\r\n", "bypasses the journal");
         rig_run(r, 160 * RIG_SECOND);
         crash();
         CU_ASSERT_EQUAL(files_read(disk_of(0), RIG_STREAM_DIR "/msgs/1.blk", UINT32_MAX, &file), STORE_OK);

@@ -14,10 +14,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define MS        INT64_C(1000000)
-#define JOURNALED (16 << 10)
-#define LARGE     (48 << 10)
-#define SEGMENT   (UINT64_C(3) << 20)
+#define MS          INT64_C(1000000)
+#define JOURNALED   (16 << 10)
+#define SMALL_BLOCK (256 << 10)
+#define LARGE       (48 << 10)
+#define SEGMENT     (UINT64_C(3) << 20)
 
 static struct {
     char top[32], sentinel[64];
@@ -120,7 +121,7 @@ static int commit_to(size_t blocks, size_t len)
                                            {.file = w.second, .at = w.size, .ptr = bytes, .len = len}};
     struct storage_job job = {.writes = writes, .write_count = blocks, .sync = true};
     int rc = storage_run_job(w.port, &job);
-    CU_ASSERT(rc < 0 || job.journaled == (blocks > 1 || len <= JOURNALED));
+    CU_ASSERT(rc < 0 || job.journaled == (blocks > 1 || len <= JOURNALED || w.size + len <= SMALL_BLOCK));
     w.size += blocks * len;
     let_run();
     return rc;
@@ -148,7 +149,8 @@ static uint64_t journal_bytes(void)
 static void a_lone_stream_commits_through_the_journal(void)
 {
     start();
-    for (int i = 0; i < 50; i++)
+    CU_ASSERT_EQUAL(commit(LARGE), 0);
+    for (int i = 0; i < 60; i++)
         CU_ASSERT_EQUAL(commit(4000), 0);
     CU_ASSERT_EQUAL(w.block_syncs, 0);
     CU_ASSERT_EQUAL(commit(JOURNALED + 1), 0);
