@@ -391,6 +391,8 @@ static void world_begin(struct world *w)
 static void world_end(struct world *w)
 {
     on_all(w, stop_shard);
+    net_loops_stop(w->storage); /* Those loops may still be waking the others. */
+    net_loops_join(w->storage);
     net_loops_free(w->loops);
     end_storage(w);
     net_loops_free(w->storage);
