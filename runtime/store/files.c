@@ -39,6 +39,11 @@ enum store_rc files_rc(int rc)
     }
 }
 
+const char *files_rc_text(enum store_rc rc)
+{
+    return rc == STORE_NOT_FOUND ? "no such file or directory" : store_rc_text(rc);
+}
+
 bool files_full(enum store_rc rc)
 {
     return rc == STORE_NO_SPACE || rc == files_rc(-EDQUOT) || rc == files_rc(-EFBIG);

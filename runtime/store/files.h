@@ -19,6 +19,8 @@ static inline bool files_trouble(enum store_rc rc)
 bool files_full(enum store_rc rc);
 enum store_rc files_rc(int disk_rc); /* -errno -> store_rc */
 int files_errno(enum store_rc rc);   /* ... and back, for callers who speak errno */
+/* Returns the log's text for the result of a file operation, where STORE_NOT_FOUND means a missing file. */
+const char *files_rc_text(enum store_rc);
 
 /* Returns true if a read has failed for lack of memory, descriptors or cached data, and may succeed later. */
 bool store_error_is_transient(enum store_rc);

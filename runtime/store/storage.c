@@ -375,7 +375,7 @@ static int finish_job(struct storage *st, struct storage_job *j)
 static void free_detached(const struct storage *st, struct storage_job *j)
 {
     if (j->rc < 0 && j->dir != NULL)
-        storage_warn(st, "JetStream could not write \"%s\": %s", j->dir, store_rc_text(files_rc(j->rc)));
+        storage_warn(st, "JetStream could not write \"%s\": %s", j->dir, files_rc_text(files_rc(j->rc)));
     storage_edits_free(&j->edits);
     if (j->dispose != NULL)
         j->dispose(j);

@@ -68,7 +68,7 @@ bool storage_empty_trash(struct storage *st)
     }
     enum store_rc rc = files_remove_tree(st->opt.disk, t->dir);
     if (rc != STORE_OK)
-        storage_warn(st, "JetStream could not remove \"%s\": %s", t->dir, store_rc_text(rc));
+        storage_warn(st, "JetStream could not remove \"%s\": %s", t->dir, files_rc_text(rc));
     files_free_list(&t->blocks);
     free(t);
     return true;

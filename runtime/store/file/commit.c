@@ -166,7 +166,7 @@ static void note_cuts(struct file_store *fs)
  * all starts again from there. */
 void fs_start_again(struct file_store *fs, enum store_rc rc)
 {
-    fs_log(fs, 3, "Write failed: %s", store_rc_text(rc));
+    fs_log(fs, 3, "Write failed: %s", files_rc_text(rc));
     fs_note_failure(fs, rc, 0);
     notes_committed(fs, false);
     tell(fs, rc);

@@ -71,7 +71,7 @@ static enum store_rc remove_files(struct file_store *fs)
         (void)files_remove_tree(fs->host.disk, fs->msgs);
     enum store_rc rc = files_remove_tree(fs->host.disk, fs->dir);
     if (rc != STORE_OK && fs->hidden)
-        fs_log(fs, 2, "%s could not be removed: %s", fs->dir, store_rc_text(rc));
+        fs_log(fs, 2, "%s could not be removed: %s", fs->dir, files_rc_text(rc));
     return fs->hidden ? STORE_OK : rc;
 }
 

@@ -515,7 +515,7 @@ enum store_rc fs_read_index(struct file_store *fs, uint32_t highest, struct stor
     fs->index_on_disk = rc != STORE_NOT_FOUND;
     if (rc != STORE_OK) {
         if (rc != STORE_NOT_FOUND)
-            fs_log(fs, 2, "Could not read stream state file: %s", store_rc_text(rc));
+            fs_log(fs, 2, "Could not read stream state file: %s", files_rc_text(rc));
         buf_free(&file);
         return rc == STORE_NO_MEMORY ? rc : STORE_OK;
     }

@@ -212,7 +212,7 @@ static void on_written(struct storage_job *job, int rc)
     storage_edits_free(&job->edits);
     fs->upkeep.out = false;
     if (rc < 0)
-        fs_log(fs, 2, INVENTORY_FILE " could not be written: %s", store_rc_text(files_rc(rc)));
+        fs_log(fs, 2, INVENTORY_FILE " could not be written: %s", files_rc_text(files_rc(rc)));
     inventory_job_ended(fs, job, rc);
     fs_resume(fs);
 }

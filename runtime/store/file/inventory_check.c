@@ -58,7 +58,7 @@ enum store_rc inventory_load(struct file_store *fs, struct listed_losses *losses
     } else if (rc == STORE_CORRUPT || rc == files_rc(-EIO) ||
                (rc == STORE_NOT_FOUND && stat_witness(fs) == 0)) {
         fs_log(fs, 2, INVENTORY_FILE " cannot be read (%s), so this start cannot notice a missing block",
-               store_rc_text(rc));
+               files_rc_text(rc));
         rc = STORE_OK;
     }
     buf_free(&file);

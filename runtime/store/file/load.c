@@ -180,7 +180,7 @@ static void heal(const struct block *b, const struct image *m, size_t at, size_t
         fs_log(fs, 2, "Block %u: the damaged record at offset %zu was repaired", b->index, at);
     else
         fs_log(fs, 3, "Block %u: the damaged record at offset %zu was repaired, but not in the file: %s",
-               b->index, at, store_rc_text(files_rc(rc)));
+               b->index, at, files_rc_text(files_rc(rc)));
 }
 
 /* Note the place of every message record, in the order of sequences. */
@@ -277,7 +277,7 @@ static enum store_rc read_content(struct block *b, struct byte_buf *plain)
         fs_note_lost_file(b->fs, b->first, b->last);
     if (rc == STORE_NOT_FOUND || rc == STORE_CORRUPT || rc == STORE_WRONG_KEY) {
         if (!b->damaged)
-            fs_log(b->fs, 3, "Block %u cannot be read: %s", b->index, store_rc_text(rc));
+            fs_log(b->fs, 3, "Block %u cannot be read: %s", b->index, files_rc_text(rc));
         plain->len = 0;
         rc = STORE_OK;
     }

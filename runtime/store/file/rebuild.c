@@ -312,7 +312,7 @@ static enum store_rc read_block(struct rebuild *rb, struct block *b, bool *keep)
     enum store_rc rc = block_read_plain(b, plain);
     *keep = false;
     if (rc == STORE_CORRUPT || rc == STORE_WRONG_KEY) {
-        fs_log(fs, 3, "Block %u cannot be read (%s) and is set aside", b->index, store_rc_text(rc));
+        fs_log(fs, 3, "Block %u cannot be read (%s) and is set aside", b->index, files_rc_text(rc));
         fs_add_lost(fs, 0, 0, b->disk);
         move_aside(rb, b);
         return STORE_OK;

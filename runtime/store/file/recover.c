@@ -495,7 +495,7 @@ static enum store_rc load_from_files(struct file_store *fs)
         rc = fs_recover(fs, fs->opened_at);
     fs->loaded = rc == STORE_OK;
     if (rc != STORE_OK) {
-        fs_log(fs, 3, "Could not be reloaded: %s", store_rc_text(rc));
+        fs_log(fs, 3, "Could not be reloaded: %s", files_rc_text(rc));
         if (fs->block_count == 0)
             block_list_placeholder(fs);
     }
@@ -535,7 +535,7 @@ enum store_rc fs_reload(struct file_store *fs)
     fs->failed = rc;
     work_reset(fs->works, fs->last);
     if (rc != STORE_OK)
-        fs_log(fs, 3, "Cannot store messages: %s", store_rc_text(rc));
+        fs_log(fs, 3, "Cannot store messages: %s", files_rc_text(rc));
     if (fs->msg_count != msgs || fs->byte_count != bytes)
         fs_report(fs, (int64_t)(fs->msg_count - msgs), (int64_t)(fs->byte_count - bytes), 0, SLICE_EMPTY);
     return rc;

@@ -81,7 +81,7 @@ static void confirm(const struct scrub *s)
     places_forget(b);
     enum store_rc rc = block_load(b, &m);
     if (rc != STORE_OK)
-        fs_log(fs, 3, "Block %u could not be checked: %s", b->index, store_rc_text(rc));
+        fs_log(fs, 3, "Block %u could not be checked: %s", b->index, files_rc_text(rc));
     else if (b->damaged)
         fs_repair_note_lost(fs, 0);
 }

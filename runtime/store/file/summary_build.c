@@ -249,7 +249,7 @@ static enum store_rc save(struct summary_job *s, struct block *b)
 /* The store works without the summary. */
 static void note_failure(struct block *b, enum store_rc rc)
 {
-    fs_log(b->fs, 0, "Block %u: its summary could not be saved: %s", b->index, store_rc_text(rc));
+    fs_log(b->fs, 0, "Block %u: its summary could not be saved: %s", b->index, files_rc_text(rc));
     (void)block_remove_summary(b); /* The checksums expose a partial file. */
     draft_drop(b);
     b->summary_failed = true;

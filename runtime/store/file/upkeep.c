@@ -84,7 +84,7 @@ static void end_index(struct file_store *fs, int rc)
     u->has_index = false;
     fs->index_stale |= rc < 0 || u->index_rc != STORE_OK;
     if (rc == 0 && u->index_rc != STORE_OK)
-        fs_log(fs, 2, "index.db could not be written: %s", store_rc_text(u->index_rc));
+        fs_log(fs, 2, "index.db could not be written: %s", files_rc_text(u->index_rc));
     buf_free(&u->index);
     buf_free(&u->ttls);
 }

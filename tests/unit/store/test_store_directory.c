@@ -94,7 +94,9 @@ static void test_cause_is_named(void)
         enum store_rc rc = files_rc(-errors[i]);
         CU_ASSERT(store_rc_is_io(rc) && files_errno(rc) == -errors[i]);
         CU_ASSERT_EQUAL(strcasecmp(store_rc_text(rc), strerror(errors[i])), 0);
+        CU_ASSERT_STRING_EQUAL(files_rc_text(rc), store_rc_text(rc));
     }
+    CU_ASSERT_EQUAL(strcasecmp(files_rc_text(files_rc(-ENOENT)), strerror(ENOENT)), 0);
     end();
 }
 
