@@ -1,5 +1,7 @@
 #include "store/meta_file.h"
 
+#include "store/path_lock.h"
+
 #include <errno.h>
 
 #define META_MAX (16u << 20)
@@ -78,6 +80,8 @@ enum meta_fault meta_read(struct disk *d, const char *dir, const struct hash_key
     *m = (struct meta_file){0};
     struct byte_buf inf = {0};
     enum meta_fault fault = META_GOOD;
+    struct path_lock lock;
+    path_lock(&lock, dir);
     m->fault_rc = files_finish_set(d, dir, CONVERT_SUFFIX, convert_set, 4);
     if (m->fault_rc == STORE_OK)
         m->fault_rc = files_finish_set(d, dir, UPDATE_SUFFIX, update_set, 2);
@@ -89,6 +93,7 @@ enum meta_fault meta_read(struct disk *d, const char *dir, const struct hash_key
         fault = check_sum_file(d, dir, sum_key, check_sum, buf_view(&inf), m);
     if (fault == META_GOOD)
         fault = open_key(d, dir, keys, context, m);
+    path_unlock(&lock);
     if (fault == META_GOOD)
         fault = decrypt(m, &inf);
     buf_free(&inf);
@@ -147,8 +152,11 @@ enum store_rc meta_write(struct disk *d, const char *dir, const struct hash_key 
         hash_hex(sum_key, buf_view(&inf), sum);
         struct files_entry set[] = {{"meta.inf", buf_view(&inf)}, {"meta.sum", slice_make(sum, sizeof sum)}};
         struct files_entry first[] = {set[1], set[0]};
+        struct path_lock lock;
+        path_lock(&lock, dir);
         rc = is_new(d, dir) ? files_create_set(d, dir, first, 2)
                             : files_replace_set(d, dir, UPDATE_SUFFIX, set, 2);
+        path_unlock(&lock);
     }
     buf_free(&inf);
     return rc;
@@ -186,7 +194,10 @@ enum store_rc meta_write_keyed(struct disk *d, const char *dir, const struct has
         if (state != NULL)
             set[n++] = (struct files_entry){"o.dat", buf_view(&dat)};
         set[n++] = (struct files_entry){"meta.key", slice_make(file, crypt_key_file_size(key->cipher))};
+        struct path_lock lock;
+        path_lock(&lock, dir);
         rc = files_replace_set(d, dir, CONVERT_SUFFIX, set, n);
+        path_unlock(&lock);
     }
     buf_free(&inf);
     buf_free(&dat);

@@ -1,8 +1,10 @@
 /* meta_file.h: the metadata of a stream or consumer: meta.inf (a JSON document), meta.sum, and meta.key.
  *
  * The document is opaque here. Encrypted when a meta.key stands beside it. An update replaces meta.inf and
- * meta.sum as one (files_replace_set), so that a crash between them loses nothing. All calls block; any
- * thread. */
+ * meta.sum as one (files_replace_set), so that a crash between them loses nothing. All calls block, and any
+ * thread may make them. The API loop reads the metadata of streams that a shard is opening, so reads and
+ * writes of one directory exclude each other: a reader would take an unfinished replacement for the remains
+ * of a crash, and remove it. */
 #ifndef STORE_META_FILE_H
 #define STORE_META_FILE_H
 
