@@ -97,8 +97,8 @@ bool client_shed_by(struct client *c, uint64_t account);
 /* For a client that the server is about to close. If its rate limit has held it within the last second, lifts
  * that limit and returns true: the caller then asks again later. */
 bool client_flush_backlog(struct client *c);
-/* For a client that the server is about to close: makes its next request the last, and closes the connection
- * after the reply. Returns true while the client may still wait for a reply, which takes less than a second.
+/* For a client that the server is about to close: closes the connection after the reply to one of its next
+ * requests. Returns true while the client may still wait for a reply, which takes less than a second.
  * The caller then asks again later. */
 bool client_retire(struct client *c);
 bool client_is_retiring(const struct client *c);

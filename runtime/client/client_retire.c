@@ -1,8 +1,10 @@
 /* Closes a busy client between two requests, so that each request that the server has read gets its reply.
  *
  * The server cannot tell which requests of a client are still open. But a stream or a service replies in
- * order. So the next request of a retiring client is its last: an internal subscription watches for the
- * reply, and the connection closes after it. A further request stays unread, as it would after the close. */
+ * order. So an internal subscription watches for the reply to a retiring client's next request. Until that
+ * reply, a further request stays unread, as it would after the close. Many clients send their next request as
+ * soon as they have the reply, before they could notice a close, and would then wait for their timeout. So
+ * the connection closes only after a short silence, unless the client has had none for ACTIVE_NS. */
 #include "client/client_private.h"
 #include "delivery/internal_sub.h"
 
@@ -12,6 +14,7 @@
 
 #define ACTIVE_NS (250 * MS) /* A client that was silent for longer has no reply to wait for. */
 #define REPLY_NS  (500 * MS) /* the longest wait for the reply to the last request */
+#define SILENT_NS (5 * MS)   /* the silence after a reply, in addition to the round trip */
 
 struct last_request {
     struct internal_sub box; /* must be first */
@@ -19,6 +22,7 @@ struct last_request {
     struct account *account; /* a reference */
     struct sub *sub;
     struct net_timer timer;
+    bool has_reply;
 };
 
 bool client_retire(struct client *c)
@@ -44,9 +48,14 @@ static void close_now(void *ctx)
 static bool on_reply(struct internal_sub *box, const struct internal_msg *m)
 {
     struct last_request *r = (struct last_request *)box;
-    struct net_loop *l = r->client->conn.loop;
+    const struct client *c = r->client;
+    struct net_loop *l = c->conn.loop;
+    int64_t silence_ends = l->now + c->rtt + SILENT_NS;
     (void)m;
-    (void)net_arm(l, &r->timer, l->now, close_now, r); /* Moving a timer needs no memory. */
+    r->has_reply = true;
+    /* Moving a timer needs no memory. */
+    (void)net_arm(l, &r->timer, silence_ends < c->retired_at + ACTIVE_NS ? silence_ends : l->now, close_now,
+                  r);
     return true;
 }
 
@@ -91,10 +100,12 @@ bool client_retiring_admits(struct client *c, const struct codec_client_pub *pub
 {
     if (!is_request(pub))
         return true;
-    if (c->last_request != NULL) {
+    if (c->last_request != NULL &&
+        (!c->last_request->has_reply || c->conn.loop->now - c->retired_at >= ACTIVE_NS)) {
         net_conn_park(&c->conn);
         return false;
     }
+    client_forget_last_request(c);
     watch_reply(c, pub->reply);
     return true;
 }

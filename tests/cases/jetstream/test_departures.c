@@ -71,6 +71,40 @@ static void a_stop_acknowledges_what_it_has_stored(void)
     }
 }
 
+/* The client reads a value, writes one at once, and pauses. Returns false if a request got no reply. */
+static bool is_closed_in_a_pause(void (*stop)(struct server *))
+{
+    for (unsigned round = 0; round < 1000 && sim_conn_poll(&conn); round++) {
+        if (round == 3)
+            stop(sim_server_core(conn.server));
+        for (int i = 0; i < 2; i++) {
+            unsigned inbox =
+                sim_conn_request(&conn, i == 0 ? "$JS.API.STREAM.INFO.S" : "s.a", "", SLICE_EMPTY);
+            struct sim_msg *reply = sim_conn_take(&conn, inbox, RIG_SECOND);
+            if (reply == NULL)
+                return false;
+            free(reply);
+        }
+        rig_run(&rig, RIG_SECOND / 20);
+    }
+    return !sim_conn_poll(&conn);
+}
+
+static void a_stop_waits_for_a_pause_between_requests(void)
+{
+    for (unsigned i = 0; i < 2; i++) {
+        rig_open(&rig, 1, 1, "");
+        rig.more = "lame_duck_grace_period: \"100ms\"";
+        rig_stop(&rig, 0);
+        rig_start(&rig, 0);
+        NEED(rig_create(&rig, 0, "\"num_replicas\":1"));
+        sim_conn_open(&conn, rig.servers[0], false);
+        CU_ASSERT_TRUE(is_closed_in_a_pause(i == 0 ? server_end : server_lame_duck));
+        sim_conn_close(&conn);
+        rig_close(&rig);
+    }
+}
+
 /* The worker has a pull waiting and is gone, and a job has arrived meanwhile. */
 static void leave_a_pull(unsigned servers)
 {
@@ -117,7 +151,7 @@ static void an_abandoned_pull_holds_no_job_and_ends(void)
     CU_ASSERT_FALSE(worker_returns_to_a_job(0));
 }
 
-static const struct unit_test tests[] = {UNIT_TEST(a_stop_acknowledges_what_it_has_stored),
-                                         UNIT_TEST(a_pull_outlasts_a_reconnect),
-                                         UNIT_TEST(an_abandoned_pull_holds_no_job_and_ends)};
+static const struct unit_test tests[] = {
+    UNIT_TEST(a_stop_acknowledges_what_it_has_stored), UNIT_TEST(a_stop_waits_for_a_pause_between_requests),
+    UNIT_TEST(a_pull_outlasts_a_reconnect), UNIT_TEST(an_abandoned_pull_holds_no_job_and_ends)};
 UNIT_MAIN("departures", tests)
