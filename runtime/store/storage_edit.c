@@ -1,6 +1,7 @@
 /* Applies edits to their files, and makes those durable later (storage_edit.h). */
 #include "base/descriptors.h"
 #include "store/meta_file.h"
+#include "store/path_lock.h"
 #include "store/storage_private.h"
 
 #include <errno.h>
@@ -374,21 +375,42 @@ static int put_in_place(struct storage *st, const struct journal_entry *e, bool 
     return rc;
 }
 
+/* Returns true if the edits replace metadata, and writes its directory. A job has that of one owner only. */
+static bool replaces_metadata(const struct storage_edits *l, char dir[DISK_PATH_MAX])
+{
+    for (size_t i = 0; i < l->count; i++) {
+        slice parent = storage_parent(l->items[i].path);
+        if (journal_replaces(&l->items[i]) &&
+            slice_eq_str(slice_from(l->items[i].path, parent.len), "/meta.sum")) {
+            snprintf(dir, DISK_PATH_MAX, "%.*s", (int)parent.len, (const char *)parent.ptr);
+            return true;
+        }
+    }
+    return false;
+}
+
 int storage_edits_apply(struct storage *st, const struct storage_edits *l)
 {
+    char dir[DISK_PATH_MAX];
+    struct path_lock lock;
     int rc = 0;
     if (l->count == 0)
         return 0;
     pthread_mutex_lock(&st->edit_lock);
     for (size_t i = 0; rc == 0 && i < l->count; i++)
         rc = stage(st, &l->items[i]);
-    bool goes_on = rc == 0, begun = false;
+    /* meta_read on another thread must not find the new meta.sum with the old meta.inf. */
+    bool goes_on = rc == 0, begun = false, is_locked = replaces_metadata(l, dir);
+    if (is_locked)
+        path_lock(&lock, dir);
     for (size_t i = 0; goes_on && i < l->count; i++) {
         int placed = put_in_place(st, &l->items[i], &begun);
         rc = rc == 0 ? placed : rc;
         /* The files after one that stays may hold its tombstones. */
         goes_on = placed == 0 || (begun && !removes_file(&l->items[i]));
     }
+    if (is_locked)
+        path_unlock(&lock);
     if (rc < 0 && !begun)
         unstage(st, l);
     pthread_mutex_unlock(&st->edit_lock);
