@@ -395,6 +395,21 @@ static void the_removal_of_an_only_copy_is_logged(void)
     }
 }
 
+/* The replicas that replace those of the removed server know no leader at first. */
+static void a_removal_that_leaves_a_quorum_is_not_logged(void)
+{
+    for (int is_killed = 0; is_killed < 2; is_killed++) {
+        begin(4);
+        for (unsigned i = 0; i < 20; i++)
+            request(text_of(API "STREAM.CREATE.S%u", i), text_of("{\"name\":\"S%u\",\"num_replicas\":3}", i),
+                    "\"state\"");
+        CU_ASSERT_FATAL(rig_lead_meta(&rig, 0));
+        (is_killed ? rig_kill : rig_stop)(&rig, 2);
+        CU_ASSERT(rig_await_system(&rig, 0, API "SERVER.REMOVE", "{\"peer\":\"s3\"}", "\"success\":true"));
+        end("goes on without its removed replicas", 0);
+    }
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_candidate_on_a_clone_is_logged),
     UNIT_TEST(a_start_names_the_cluster_of_its_store),
@@ -402,6 +417,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_new_domain_is_logged),
     UNIT_TEST(dropped_memory_streams_are_logged),
     UNIT_TEST(the_removal_of_an_only_copy_is_logged),
+    UNIT_TEST(a_removal_that_leaves_a_quorum_is_not_logged),
     UNIT_TEST(a_limit_that_removes_a_job_is_logged),
     UNIT_TEST(a_requested_removal_is_not_logged),
     UNIT_TEST(jobs_that_expire_in_an_outage_are_logged),

@@ -306,6 +306,14 @@ static void take_step(struct converging *g, const struct converge_input *s, cons
     }
 }
 
+static bool keeps_quorum_without(const struct converge_view *v, size_t removed)
+{
+    size_t members = 0;
+    for (size_t i = 0; i < v->count; i++)
+        members += v->peers[i].member;
+    return members > 2 * removed;
+}
+
 static void evict(struct converging *g, const struct asset_group *group, const struct raft_status *meta)
 {
     const struct js_node *n = g->clustered->node;
@@ -315,9 +323,12 @@ static void evict(struct converging *g, const struct asset_group *group, const s
         again(g, g->absent && report_absence(g) ? RETRY : LATER);
         return;
     }
-    log_limited_key(n->options.log, LOG_WRN, group->name,
-                    "JetStream cluster '%.*s > %.*s' has no quorum, and goes on without its removed replicas",
-                    LOG_SLICE(g->account), LOG_SLICE(g->name));
+    /* A group that is only electing a leader loses nothing that a quorum had stored. */
+    if (!keeps_quorum_without(&g->view, g->peer_count))
+        log_limited_key(
+            n->options.log, LOG_WRN, group->name,
+            "JetStream cluster '%.*s > %.*s' has no quorum, and goes on without its removed replicas",
+            LOG_SLICE(g->account), LOG_SLICE(g->name));
     go_there(g, CONVERGE_EVICT);
 }
 
