@@ -62,7 +62,9 @@ static bool may_damage(struct world *w, const struct sim_node *n, size_t fewer)
         struct sim_node *x = &w->nodes[i];
         if (x->life == NODE_ABSENT)
             continue;
-        damaged += x->damaged && x != n;
+        /* A new member has lost state too, until its log has matched a leader's (docs/internals/raft.md). */
+        bool is_catching_up = x->life == NODE_UP && node_status(x).forgot && node_is_member(w, x);
+        damaged += (x->damaged || is_catching_up) && x != n;
         uint32_t known = x->life == NODE_UP ? node_status(x).peers.count : x->fewest;
         if (known < least)
             least = known;
