@@ -62,6 +62,12 @@ static slice stream_names(void)
     return api_list(SLICE_LIT("streams"), SLICE_LIT("STREAM.NAMES"), SLICE_LIT("{}"), "streams");
 }
 
+/* Returns an object whose keys name the streams that a server has on disk and could not recover. */
+static slice failed_streams(void)
+{
+    return json_get(api_call(SLICE_LIT("streams"), SLICE_LIT("STREAM.NAMES"), SLICE_LIT("{}")), "offline");
+}
+
 static void print_step(size_t step, struct account_streams all, const struct account_stream *s, slice result)
 {
     output_line("[%zu/%zu] %s: %.*s", step, all.count, s->name, CLI_S(result));
@@ -75,8 +81,24 @@ static slice describe(struct backup_totals t)
 
 /* ---- backup ---- */
 
+static void refuse_failed_streams(void)
+{
+    slice names = SLICE_EMPTY;
+    for (struct json_walk w = json_walk_of(failed_streams()); json_next(&w);) {
+        if (!account_skips(w.key))
+            names = json_push(names, json_of_text(w.key));
+    }
+    if (names.len > 0)
+        cli_fail(
+            CLI_FAILED,
+            "nothing was backed up, because the server could not recover these streams (its log says why, "
+            "and --skip goes on without one): %.*s",
+            CLI_S(json_get_list(names, "")));
+}
+
 static struct account_streams list_account(void)
 {
+    refuse_failed_streams();
     slice names = stream_names();
     struct account_streams all = {cli_alloc(json_item_count(names) * sizeof *all.items), 0};
     for (struct json_walk w = json_walk_of(names); json_next(&w);) {

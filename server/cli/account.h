@@ -52,7 +52,8 @@ bool account_skips(slice name);
  * streams. */
 const char *account_files_begin(const char *directory);
 /* Writes the records of the streams that have a `directory`, and replaces the earlier backup. An interruption
- * leaves one of the two whole. `began` is a time as JSON. */
+ * leaves one of the two whole. A stream that only the earlier one has is kept in another directory, with a
+ * warning. `began` is a time as JSON. */
 void account_files_commit(const char *directory, struct account_streams, slice began);
 /* Returns the backup's streams that are not skipped, after it has checked all but their archives. */
 struct account_streams account_files_open(const char *directory);

@@ -4,6 +4,9 @@
  *   WRITING   It is incomplete, and the earlier backup counts.
  *   COMPLETE  It counts, and the earlier one is being removed.
  *   MOVING    Its streams are being moved up. Those in both places count.
+ *
+ * A client cannot tell a deleted stream from a lost one. So a stream that only the earlier backup has is
+ * never removed, but moved to DIRECTORY.kept/TIME.
  */
 #include "base/make_path.h"
 #include "server/cli/account.h"
@@ -11,12 +14,15 @@
 #include "server/cli/json.h"
 #include "server/cli/output.h"
 
+#include <stdlib.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #define WRITING  BACKUP_PARTIAL
 #define COMPLETE ".complete"
 #define MOVING   ".moving"
+#define KEPT     ".kept"
 #define RECORD   "account.json"
 
 enum { RECORD_MAX = 1 << 16, RECORD_VERSION = 1 };
@@ -92,10 +98,55 @@ static void advance(const char *directory, const char *from, const char *to)
     directory_sync(directory);
 }
 
+/* Moves a stream's backup to `kept`/TIME, and says so. Returns false with errno if it cannot. */
+static bool keep_in(const char *kept, const char *directory, const char *name, time_t when)
+{
+    char stamp[32];
+    const char *place;
+    do {
+        struct tm utc;
+        strftime(stamp, sizeof stamp, "%Y%m%dT%H%M%SZ", gmtime_r(&when, &utc));
+        place = path_in(kept, stamp);
+        when++;
+    } while (access(path_in(place, name), F_OK) == 0);
+    if (!make_path(place, 0700))
+        return false;
+    directory_sync(kept);
+    directory_sync(path_in(kept, ".."));
+    if (rename(path_in(directory, name), path_in(place, name)) != 0)
+        return false;
+    directory_sync(place);
+    cli_note("warning: the new backup lacks stream %s, so its earlier backup is kept in %s", name,
+             path_in(place, name));
+    return true;
+}
+
+/* The place is beside the directory, because the `nats` tool takes every entry in it for a stream. It is
+ * inside only if the directory is a mount point, or its parent is closed to this user. */
+static void keep_dropped_streams(const char *directory)
+{
+    time_t now = time(NULL);
+    for (const char **name = list_streams(directory); *name != NULL; name++) {
+        struct stat own, parent;
+        if (path_exists(path_in(path_in(directory, COMPLETE), *name)))
+            continue;
+        char *real = realpath(directory, NULL);
+        path_check(real != NULL, "read", directory);
+        const char *beside = cli_str(cli_format("%s" KEPT, real)), *above = path_in(real, "..");
+        free(real);
+        bool fits = stat(directory, &own) == 0 && stat(above, &parent) == 0 && own.st_dev == parent.st_dev &&
+                    access(above, R_OK) == 0;
+        path_check((fits && keep_in(beside, directory, *name, now)) ||
+                       keep_in(path_in(directory, KEPT), directory, *name, now),
+                   "keep", path_in(directory, *name));
+    }
+}
+
 static void finish_replacing(const char *directory)
 {
     const char *moving = path_in(directory, MOVING);
     if (path_exists(path_in(directory, COMPLETE))) {
+        keep_dropped_streams(directory);
         remove_streams(directory);
         advance(directory, COMPLETE, MOVING);
     }

@@ -201,6 +201,9 @@ struct js_api_sink {
     void (*alternates)(void *ctx, slice account, slice stream, slice client, struct codec_json_writer *);
     /* Returns whether the server has `pin_settings` now. May be NULL. */
     bool (*pins_settings)(void *ctx);
+    /* Stores the names of at most `most` of the account's stored streams that could not be recovered, and
+     * returns their number. May be NULL. */
+    size_t (*failed_streams)(void *ctx, slice account, slice *names, size_t most);
 };
 
 /* The engine borrows the slices and `meta` for its lifetime. */

@@ -87,6 +87,69 @@ static struct codec_json_writer begin_page(const struct js_call *call, struct co
     return w;
 }
 
+/* What can not run here is told apart: its name, and why. */
+struct absent {
+    struct codec_out missing, offline;
+    struct codec_json_writer names, reasons;
+    size_t count;
+};
+
+static void absent_begin(struct absent *a)
+{
+    a->missing = js_out();
+    a->offline = js_out();
+    a->names = codec_json_writer_on(&a->missing);
+    a->reasons = codec_json_writer_on(&a->offline);
+    a->count = 0;
+}
+
+static void absent_add(struct absent *a, slice name, const char *why)
+{
+    if (a->count++ == 0) {
+        codec_json_array(&a->names);
+        codec_json_object(&a->reasons);
+    }
+    codec_json_string(&a->names, name);
+    codec_json_key(&a->reasons, name);
+    codec_json_string(&a->reasons, slice_str(why));
+}
+
+/* Puts its members into call->tail, which follows the list. Returns false on allocation failure. */
+static bool absent_end(struct js_call *call, struct absent *a)
+{
+    bool ok = true;
+    if (a->count > 0) {
+        codec_json_array_end(&a->names);
+        codec_json_object_end(&a->reasons);
+        call->tail = js_out();
+        struct codec_json_writer w = codec_json_writer_on(&call->tail);
+        codec_json_key(&w, SLICE_LIT("missing"));
+        codec_json_raw(&w, codec_out_slice(&a->missing));
+        codec_json_key(&w, SLICE_LIT("offline"));
+        codec_json_raw(&w, codec_out_slice(&a->offline));
+        ok = codec_out_ok(&a->missing) && codec_out_ok(&a->offline) && codec_out_ok(&call->tail);
+    }
+    free(a->missing.ptr);
+    free(a->offline.ptr);
+    return ok;
+}
+
+/* Adds the stored streams that could not be recovered to the first page of all streams. Their subjects are
+ * not known. They do not count toward the total, because clients ask for pages until they have that many
+ * entries. The name "*" stands for those beyond the limit. */
+static void add_failed_streams(const struct js_call *call, const struct page *p, struct absent *to)
+{
+    const struct js_api_sink *sink = &call->api->options.sink;
+    slice names[NAMES_LIMIT + 1];
+    if (sink->failed_streams == NULL || p->body->offset > 0 ||
+        (p->body->subject.len > 0 && !slice_eq_str(p->body->subject, ">")))
+        return;
+    size_t count = sink->failed_streams(sink->ctx, call->r.account, names, NAMES_LIMIT + 1);
+    names[NAMES_LIMIT] = SLICE_LIT("*");
+    for (size_t i = 0; i < count; i++)
+        absent_add(to, names[i], "could not be recovered");
+}
+
 /* ----------------------------------------------------------------------------------------------- names */
 
 /* The Go server has null for no streams, and [] for no consumers. */
@@ -102,6 +165,7 @@ static void answer_names(struct js_call *call, const struct page *p, const char 
             codec_json_string(&w, p->items[i]->name);
         codec_json_array_end(&w);
     }
+    reply_fields(&w, codec_out_slice(&call->tail));
     reply_end(call, &w);
 }
 
@@ -112,7 +176,13 @@ void start_stream_names(struct js_call *call)
     if (a == NULL || !read_page(call, &names_table, &p))
         return;
     find_streams(call, &p, a, NAMES_LIMIT);
-    answer_names(call, &p, "streams", true);
+    struct absent absent;
+    absent_begin(&absent);
+    add_failed_streams(call, &p, &absent);
+    if (absent_end(call, &absent))
+        answer_names(call, &p, "streams", true);
+    else
+        call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
 }
 
 /* A stream that can not run here has names of consumers all the same. One that nobody knows is an error, but
@@ -139,46 +209,6 @@ void start_consumer_names(struct js_call *call)
 }
 
 /* ----------------------------------------------------------------------------------------------- infos */
-
-/* What can not run here is told apart: its name, and why. */
-struct absent {
-    struct codec_out missing, offline;
-    struct codec_json_writer names, reasons;
-};
-
-static void absent_begin(struct absent *a)
-{
-    a->missing = js_out();
-    a->offline = js_out();
-    a->names = codec_json_writer_on(&a->missing);
-    a->reasons = codec_json_writer_on(&a->offline);
-    codec_json_array(&a->names);
-    codec_json_object(&a->reasons);
-}
-
-static void absent_add(struct absent *a, slice name, const char *why)
-{
-    codec_json_string(&a->names, name);
-    codec_json_key(&a->reasons, name);
-    codec_json_string(&a->reasons, slice_str(why));
-}
-
-/* Its members go behind the list. */
-static void absent_end(struct js_call *call, struct absent *a)
-{
-    if (a->names.comma && codec_out_ok(&a->missing) && codec_out_ok(&a->offline)) {
-        codec_json_array_end(&a->names);
-        codec_json_object_end(&a->reasons);
-        call->tail = js_out();
-        struct codec_json_writer w = codec_json_writer_on(&call->tail);
-        codec_json_key(&w, SLICE_LIT("missing"));
-        codec_json_raw(&w, codec_out_slice(&a->missing));
-        codec_json_key(&w, SLICE_LIT("offline"));
-        codec_json_raw(&w, codec_out_slice(&a->offline));
-    }
-    free(a->missing.ptr);
-    free(a->offline.ptr);
-}
 
 static const char *why_offline(const struct named *item, enum js_task_kind kind)
 {
@@ -212,7 +242,12 @@ static void run_info_tasks(struct js_call *call, const struct page *p, enum js_t
         *(kind == JS_STREAM_INFO ? &tasks[n].stream : &tasks[n].consumer) = copy;
         tasks[n++].info = (struct js_info_request){.deleted = false};
     }
-    absent_end(call, &absent);
+    if (kind == JS_STREAM_INFO)
+        add_failed_streams(call, p, &absent);
+    if (!absent_end(call, &absent)) {
+        call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
+        return;
+    }
     call->task_count = n;
     call_run(call);
 }

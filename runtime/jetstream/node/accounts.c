@@ -138,6 +138,9 @@ static void answer_purge(struct js_node *n, struct js_task *task, enum store_rc 
         js_fail_text(&why, JS_ERR_STREAM_GENERAL, "%s", store_rc_text(rc));
         answer.failure = &why;
     }
+    struct js_account *a = js_account_find(n, task->account);
+    if (a != NULL && a->state == JS_ACCOUNT_ON && answer.failure == NULL)
+        js_load_mark_recovered(a, SLICE_EMPTY);
     js_api_done(task, &answer, js_node_wall(n));
 }
 

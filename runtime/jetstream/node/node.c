@@ -91,6 +91,12 @@ static bool api_pins_settings(void *ctx)
     return atomic_load(&n->pins_settings);
 }
 
+static size_t api_failed_streams(void *ctx, slice account, slice *names, size_t most)
+{
+    const struct js_account *a = js_account_find(ctx, account);
+    return a != NULL ? js_load_failed_streams(a, names, most) : 0;
+}
+
 static void api_random(void *ctx, void *buf, size_t len)
 {
     env_random(((struct js_node *)ctx)->options.env, buf, len);
@@ -143,7 +149,8 @@ static bool make_engines(struct js_node *n)
                                                .log = api_log,
                                                .disposition = js_clustered_responder,
                                                .alternates = api_alternates,
-                                               .pins_settings = api_pins_settings},
+                                               .pins_settings = api_pins_settings,
+                                               .failed_streams = api_failed_streams},
                                       .server = o->server,
                                       .version = o->version,
                                       .domain = o->domain,

@@ -25,6 +25,7 @@ struct js_loader {
 
 struct js_unrecovered {
     struct js_unrecovered *next;
+    bool opening; /* Its loop has yet to say whether it opens. */
     char name[];
 };
 
@@ -47,8 +48,34 @@ static void mark_unrecovered(struct js_account *a, const char *name)
     if (l == NULL)
         return; /* the log has it */
     memcpy(l->name, name, len);
+    l->opening = false;
     l->next = a->unrecovered;
     a->unrecovered = l;
+}
+
+static struct js_unrecovered *find_unrecovered(const struct js_account *a, slice stream)
+{
+    struct js_unrecovered *l = a->unrecovered;
+    while (l != NULL && !slice_eq_str(stream, l->name))
+        l = l->next;
+    return l;
+}
+
+static void set_opening(const struct js_account *a, slice stream, bool opening)
+{
+    struct js_unrecovered *l = find_unrecovered(a, stream);
+    if (l != NULL)
+        l->opening = opening;
+}
+
+size_t js_load_failed_streams(const struct js_account *a, slice *names, size_t most)
+{
+    size_t count = 0;
+    for (const struct js_unrecovered *l = a->unrecovered; l != NULL && count < most; l = l->next) {
+        if (!l->opening)
+            names[count++] = slice_str(l->name);
+    }
+    return count;
 }
 
 void js_load_mark_recovered(struct js_account *a, slice name)
@@ -138,6 +165,7 @@ static void run_recovered(struct net_task *task, struct net_loop *l)
     struct recovery *t = (struct recovery *)task;
     struct js_node *n = t->node;
     (void)l;
+    set_opening(t->account, slice_str(t->name), false);
     if (!t->failed)
         js_load_mark_recovered(t->account, slice_str(t->name));
     else if (js_failure_is_memory(&t->start.goal.failure))
@@ -360,6 +388,7 @@ static void recovery(struct js_loader *l, const struct meta_stream *m, struct fo
     t->complete = !l->incomplete;
     t->unreadable = l->unreadable;
     l->node->opening++;
+    set_opening(l->account, m->name, true);
     js_start_subscribe(&t->start);
 }
 
@@ -419,20 +448,12 @@ static void read_stream(struct js_loader *l, const char *name)
     recovery(l, m, consumers);
 }
 
-static bool is_unrecovered(const struct js_account *a, slice stream)
-{
-    const struct js_unrecovered *l = a->unrecovered;
-    while (l != NULL && !slice_eq_str(stream, l->name))
-        l = l->next;
-    return l != NULL;
-}
-
 bool js_load_again(struct js_account *a, slice stream)
 {
     struct js_node *n = a->node;
     const struct hosted_stream *h = names_get(&a->streams, stream);
     char name[JS_NAME_MAX + 1];
-    if (a->state == JS_ACCOUNT_OFF || !is_unrecovered(a, stream))
+    if (a->state == JS_ACCOUNT_OFF || find_unrecovered(a, stream) == NULL)
         return true;
     if (a->state != JS_ACCOUNT_ON || (h != NULL && (h->control->latest != NULL || n->opening > 0)) ||
         js_restore_is_running(n, a->account->name, stream))

@@ -79,6 +79,9 @@ bool js_load_begin(struct js_account *, void (*done)(struct js_account *));
 void js_load_end(struct js_account *);
 /* [also after the loops have ended] Removes a stream from the unrecovered ones, or all for an empty name. */
 void js_load_mark_recovered(struct js_account *, slice name);
+/* Stores the names of at most `most` unrecovered streams that are not being opened, and returns their number.
+ * The name "*" stands for streams that could not be listed. The names are valid until the end of the turn. */
+size_t js_load_failed_streams(const struct js_account *, slice *names, size_t most);
 
 /* Fits a stored consumer to its restored stream, which is not open, and sets its `state`. Returns false on a
  * failure. */

@@ -40,6 +40,8 @@ static bool remove_again(const struct js_retry *r, bool unopened)
         enum store_rc rc = js_remove(n, &(struct js_removal){.why = why, .name = r->name});
         if (rc != STORE_OK && rc != STORE_NOT_FOUND)
             return false;
+        if (!of_consumer)
+            js_load_mark_recovered(r->account, r->name.stream);
     }
     struct hosted_stream *h = r->holds_backlog ? names_get(&r->account->streams, r->name.stream) : NULL;
     return h == NULL || js_call_stream(h->shard, h, release_backlog, (struct js_args){.in_order = true});

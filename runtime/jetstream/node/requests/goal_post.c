@@ -144,7 +144,8 @@ struct js_waiter *js_goal_finish(struct js_goal *g)
     struct js_account *a = g->account;
     JS_ASSERT_API_LOOP(a->node);
     bool releases = retire_stream(g);
-    if (opens_stream(g) && g->result == JS_GOAL_OPENED)
+    bool removed = g->consumer.len == 0 && g->want == JS_WANT_REMOVED && g->result == JS_GOAL_ENDED;
+    if (removed || (opens_stream(g) && g->result == JS_GOAL_OPENED))
         js_load_mark_recovered(a, g->name);
     if (g->want == JS_WANT_REMOVED && g->result == JS_GOAL_FAILED && a->node->clustered == NULL &&
         !a->node->api_shard->stopped)

@@ -52,6 +52,8 @@ static void start_delete(struct js_account *a, struct js_task *t)
     const struct js_removal offline = {JS_REMOVAL_DELETED, .name = {t->account, t->stream, SLICE_EMPTY}};
     bool removed =
         t->kind == JS_STREAM_DELETE && t->stream.len > 0 && js_remove(a->node, &offline) == STORE_OK;
+    if (removed)
+        js_load_mark_recovered(a, t->stream);
     js_task_end(a->node, t, removed ? JS_OK : JS_ERR_STREAM_NOT_FOUND);
 }
 

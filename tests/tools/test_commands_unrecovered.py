@@ -1,0 +1,123 @@
+#!/usr/bin/env python3
+"""test_commands_unrecovered.py BUILD: backups and restores of an account in which a stream or consumer is lost."""
+import os
+import shutil
+import sys
+
+sys.dont_write_bytecode = True
+from test_commands import MIDGE, REFUSED, Client, main  # noqa: E402
+
+CONFIG = "jetstream { store_dir: js }"
+
+
+class Account:
+    """A single server with the streams KEPT and LOST, and their backup in the directory b. LOST has three messages
+    and the consumer w."""
+
+    def __init__(self, p, *flags):
+        self.p, self.lost = p, p.dir / "js/jetstream/$G/streams/LOST"
+        self.start()
+        p.run("stream", "add", "KEPT")
+        p.run("stream", "add", "LOST", *flags)
+        p.run("consumer", "add", "LOST", "w")
+        for n in range(3):
+            self.client.call("LOST", n)
+        p.run("account", "backup", "b")
+
+    def start(self):
+        self.server, port = self.p.serve(CONFIG)
+        self.client = Client(port)
+
+    def restart(self, damage):
+        self.server.terminate()
+        self.server.wait()
+        damage(self.lost)
+        self.start()
+
+    def api(self, request, **body):
+        return self.client.call(f"$JS.API.{request}", body)
+
+
+def empty_metadata(stream):
+    os.truncate(stream / "meta.inf", 0)
+
+
+def no_checksum(stream):
+    (stream / "meta.sum").unlink()
+
+
+def unusable_store(stream):
+    shutil.rmtree(stream / "msgs")
+    (stream / "msgs").touch()
+
+
+def check_backup_fails(p, damage):
+    a = Account(p)
+    before = p.run("account", "verify", "b")
+    a.restart(damage)
+    assert "LOST" in p.run("account", "backup", "b", "-f", code=REFUSED)
+    assert p.run("account", "verify", "b") == before
+    assert "Backed up 1 streams" in p.run("account", "backup", "other", "--skip", "LOST")
+    for request in "STREAM.NAMES", "STREAM.LIST":
+        assert a.api(request)["missing"] == ["LOST"], a.api(request)
+        assert "missing" not in a.api(request, subject="KEPT")
+    return a
+
+
+def test_backup_fails_for_unreadable_metadata(p):
+    if p.program != MIDGE:
+        return
+    a = check_backup_fails(p, empty_metadata)
+    names = a.api("STREAM.NAMES")
+    assert (names["total"], names["streams"], names["offline"]) == (1, ["KEPT"], {"LOST": "could not be recovered"})
+    assert a.api("STREAM.CREATE.LOST", name="LOST")["state"]["messages"] == 3
+    assert "Backed up 2 streams" in p.run("account", "backup", "b", "-f")
+
+
+def test_backup_fails_for_a_missing_checksum(p):
+    if p.program == MIDGE:
+        check_backup_fails(p, no_checksum)
+
+
+def test_backup_fails_for_an_unusable_store_until_its_delete(p):
+    if p.program != MIDGE:
+        return
+    check_backup_fails(p, unusable_store)
+    p.run("stream", "rm", "LOST", "-f")
+    assert "Backed up 1 streams" in p.run("account", "backup", "b", "-f")
+
+
+def check_kept(p, kept, *flags):
+    """Replaces the backup, and returns the directories in `kept` that have one of LOST."""
+    backup = p.start("account", "backup", "b/", "-f", *flags, ready=False)
+    warning = backup.communicate()[1].decode()
+    copies = sorted((p.dir / kept).glob("*/LOST"))
+    assert backup.returncode == 0 and copies and "lacks stream LOST" in warning, warning
+    assert (p.dir / warning.split()[-1]).samefile(copies[-1]), warning
+    assert "of 1 streams" in p.run("account", "verify", "b")
+    return copies
+
+
+def test_skip_keeps_each_earlier_backup(p):
+    a = Account(p)
+    check_kept(p, "b.kept", "--skip", "LOST")
+    assert os.listdir(p.dir / "b") == ["KEPT"]
+    a.api("STREAM.PURGE.LOST")
+    p.run("account", "backup", "b", "-f")
+    first, second = check_kept(p, "b.kept", "--skip", "LOST")
+    assert "with 3 messages" in p.run("stream", "verify", first)
+    assert "with 0 messages" in p.run("stream", "verify", second)
+
+
+def test_backup_of_a_vanished_stream_is_kept(p):
+    a = Account(p)
+    a.restart(shutil.rmtree)
+    (p.dir / "b.kept").touch()
+    copy, = check_kept(p, "b/.kept")
+    p.run("account", "backup", "b", "-f")
+    p.run("stream", "restore", copy)
+    assert a.api("STREAM.INFO.LOST")["state"]["messages"] == 3
+
+
+if __name__ == "__main__":
+    sys.exit(main(globals()))
