@@ -458,7 +458,11 @@ static void hear(struct leaf *f, const struct codec_info *info)
         send_connect(f);
     if (f->link.conn.closing)
         return;
-    leaf_store_urls((struct leaf_dial *)f->link.dial, info);
+    /* A new list starts from its beginning, so hubs that refuse the login would hide the URLs after theirs.
+     */
+    struct leaf_dial *d = (struct leaf_dial *)f->link.dial;
+    if (d->found == NULL || f->at != NULL || info->connect_info || !f->info_on_connect)
+        leaf_store_urls(d, info);
     if (!f->sent_connect)
         return;
     if (f->at == NULL && (info->connect_info || !f->info_on_connect))

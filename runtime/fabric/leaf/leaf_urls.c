@@ -148,9 +148,13 @@ static bool same_place(const struct fabric_url *a, const struct fabric_url *b)
 void leaf_take_urls(struct leaf_dial *d)
 {
     struct dial *dial = &d->dial;
+    /* The dial moves on by itself only after a failed connect. But an address can also accept connections and
+     * then end them, as a load balancer without servers does. */
+    if (d->announced == NULL && dial->again && dial->attempts == 0)
+        dial->url_at = (dial->url_at + 1) % dial->url_count;
     if (d->announced == NULL)
         return;
-    /* Not the one that was lost just now, if there is another. */
+    /* The next attempt avoids the URL that was lost just now, if there is another. */
     bool lost_first = d->announced_count > 1 && same_place(&d->announced[0], dial_url(dial));
     free(d->found);
     d->found = dial->urls = d->announced;
