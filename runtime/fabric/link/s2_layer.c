@@ -7,6 +7,8 @@
 #include <stdlib.h>
 
 #define READS 16 /* without a byte of data, before others have their turn */
+/* The peer reads nothing of a block until it has all of it, so larger ones would silence a narrow link. */
+#define BLOCK ((size_t)32 * 1024)
 
 struct pack {
     struct net_layer layer; /* first */
@@ -130,13 +132,13 @@ static bool layer_pending(const struct net_layer *layer)
 
 /* ---- writing ---- */
 
-/* Up to one block from the front of the list, one behind the other. */
+/* Moves up to one block from the front of the list into `to`, and returns its length. */
 static size_t gather(struct chunk **list, uint8_t *to)
 {
     size_t n = 0;
-    while (*list != NULL && n < S2_BLOCK_SENT) {
+    while (*list != NULL && n < BLOCK) {
         struct chunk *c = *list;
-        size_t part = c->len < S2_BLOCK_SENT - n ? c->len : S2_BLOCK_SENT - n;
+        size_t part = c->len < BLOCK - n ? c->len : BLOCK - n;
         memcpy(to + n, c->ptr, part);
         n += part;
         if (part < c->len) {
@@ -154,9 +156,9 @@ static size_t gather(struct chunk **list, uint8_t *to)
 static size_t block_of(const struct chunk *list)
 {
     size_t n = 0;
-    for (; list != NULL && n < S2_BLOCK_SENT; list = list->next)
+    for (; list != NULL && n < BLOCK; list = list->next)
         n += list->len;
-    return n < S2_BLOCK_SENT ? n : S2_BLOCK_SENT;
+    return n < BLOCK ? n : BLOCK;
 }
 
 static struct chunk *pack_some(struct chunk **list, enum s2_mode mode)
