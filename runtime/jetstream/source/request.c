@@ -458,6 +458,7 @@ struct answer {
     void *memory;
     slice name;
     slice midge_restored_from;
+    int64_t midge_started; /* the origin's clock at the start of its server, or 0 */
     struct refusal error;
     struct made config;
     struct position delivered;
@@ -470,6 +471,7 @@ struct answer {
 static const struct codec_json_field answer_rows[] = {
     FIELD(struct answer, name, CODEC_JSON_T_STRING, KEEP),
     FIELD(struct answer, midge_restored_from, CODEC_JSON_T_STRING, KEEP),
+    FIELD(struct answer, midge_started, CODEC_JSON_T_INT, KEEP),
     FIELD_OBJECT(struct answer, error, &refusal_table),
     FIELD_OBJECT(struct answer, config, &made_table),
     FIELD_FIXED(struct answer, delivered, &position_table),
@@ -671,7 +673,9 @@ static void run(struct upstream *in, const struct answer *a, int64_t now)
 static void take_probe(struct upstream *in, const struct answer *a, int64_t now)
 {
     bool outdated = verify_note_clock(in, origin_time(a)) && a->delivered.stream_seq < in->seq;
-    if (outdated || verify_probe(in, a->delivered.stream_seq, origin_time(a), now))
+    int64_t earliest =
+        a->midge_started != 0 && a->midge_started < origin_time(a) ? a->midge_started : origin_time(a);
+    if (outdated || verify_probe(in, a->delivered.stream_seq, earliest, now))
         request_next(in, now);
 }
 

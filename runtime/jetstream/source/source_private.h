@@ -304,8 +304,9 @@ int64_t upstream_time_to_record(const struct upstream *, int64_t ts, int64_t now
 bool verify_note_clock(struct upstream *, int64_t origin_now);
 /* Each of these judges one observation, and returns false after it has called upstream_diverged: the probe
  * starts after `start`; the origin lacks the message at the position; the consumer has delivered a message;
- * the consumer has nothing more to deliver. */
-bool verify_probe(struct upstream *, uint64_t start, int64_t origin_now, int64_t now);
+ * the consumer has nothing more to deliver. `earliest` is the lowest time that the origin's clock is known to
+ * have shown since its server started. */
+bool verify_probe(struct upstream *, uint64_t start, int64_t earliest, int64_t now);
 bool verify_without_message(struct upstream *, int64_t now);
 bool verify_message(struct upstream *, const struct codec_ack_reply *, const struct sourcing_msg *,
                     int64_t now);

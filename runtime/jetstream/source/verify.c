@@ -386,13 +386,14 @@ static enum store_rc find_newer_copy(const struct upstream *in, uint64_t seq)
 
 /* Returns the last sequence that a rolled-back origin has in common with what was copied, or 0. Its messages
  * up to `start` are no newer than the last copied one, which proves that only if its clock has not gone back.
- */
-static uint64_t last_common(const struct upstream *in, uint64_t start, int64_t origin_now)
+ * A machine without a battery clock starts with the time of its image, and NTP corrects that before the link
+ * is up. */
+static uint64_t last_common(const struct upstream *in, uint64_t start, int64_t earliest)
 {
     if (in->check.shared > 0)
         return start < in->check.shared ? start : in->check.shared;
     bool same = in->offered.len > 0 && slice_eq(codec_out_slice(&in->offered), known_identity(in));
-    return same && in->last.ts != STORE_TIME_NONE && origin_now > in->last.latest ? start : 0;
+    return same && in->last.ts != STORE_TIME_NONE && earliest > in->last.latest ? start : 0;
 }
 
 static void resume_after(struct upstream *in, uint64_t seq)
@@ -410,14 +411,14 @@ static void resume_after(struct upstream *in, uint64_t seq)
     in->recreated = true;
 }
 
-bool verify_probe(struct upstream *in, uint64_t start, int64_t origin_now, int64_t now)
+bool verify_probe(struct upstream *in, uint64_t start, int64_t earliest, int64_t now)
 {
     enum store_rc newer = start < in->seq ? find_newer_copy(in, start + 1) : STORE_NOT_FOUND;
     if (newer == STORE_OK) /* The next probe shows only whether the origin ends earlier. */
         in->last.latest = INT64_MAX;
     if (newer == STORE_OK || newer == STORE_AGAIN)
         return true;
-    uint64_t common = upstream_is_mirror(in) ? 0 : last_common(in, start, origin_now);
+    uint64_t common = upstream_is_mirror(in) ? 0 : last_common(in, start, earliest);
     if (start < in->seq && common > 0 && common + 1 >= in->config->opt_start_seq) {
         resume_after(in, common);
         return true;

@@ -1,5 +1,6 @@
 /* How a site's connection begins, and how it is replaced. */
 #include "sim/sim_bytes.h"
+#include "sim/volume_snapshot.h"
 #include "sites_rig.h"
 
 static void a_tls_handshake_has_its_own_two_seconds(void)
@@ -126,7 +127,54 @@ static void a_hub_advertises_jetstream_only_where_it_may_exist(void)
     close_world();
 }
 
+static void store_readings(unsigned count)
+{
+    publish(&conns[1], "readings", "", count, 10);
+    run(3 * SECOND);
+}
+
+static void start_site_offline(void)
+{
+    sim_server_again(servers[1], config_of(1, STORE("domain: site")));
+    sim_conn_open(&conns[1], servers[1], false);
+    run(3 * SECOND);
+}
+
+/* The site starts from yesterday's image, without a network and with the image's time. Its clock is right
+ * again when it connects. */
+static void a_source_copies_what_a_restored_site_stored_with_an_old_clock(void)
+{
+    const int64_t day = 86400 * SECOND;
+    for (int is_queue = 0; is_queue < 2; is_queue++) {
+        add_server(STORE("domain: hub") HUB(1));
+        add_server(STORE("domain: site") SITE(1));
+        sim_server_skew(servers[1], -day);
+        create(1, "S",
+               is_queue ? "'subjects':['readings'],'retention':'workqueue'" : "'subjects':['readings']");
+        create(0, "ALL", "'sources':[{'name':'S','external':{'api':'$JS.site.API'}}]");
+        store_readings(10);
+        volume_snapshot_take(servers[1]);
+        sim_server_skew(servers[1], 0);
+        store_readings(100);
+        CU_ASSERT_EQUAL(messages_in(0, "ALL"), 110);
+        sim_conn_close(&conns[1]);
+        sim_server_end(servers[1], SIM_END_KILL);
+        volume_snapshot_restore(servers[1]);
+        sim_server_skew(servers[1], -day);
+        start_site_offline();
+        store_readings(40);
+        sim_server_skew(servers[1], 0);
+        run(3 * SECOND);
+        CU_ASSERT(sim_server_reload(servers[1], config_of(1, STORE("domain: site") SITE(1))));
+        run(120 * SECOND);
+        /* A limits stream still has the first ten, and they are copied again. */
+        CU_ASSERT_EQUAL(messages_in(0, "ALL"), is_queue ? 150 : 160);
+        close_world();
+    }
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_source_copies_what_a_restored_site_stored_with_an_old_clock),
     UNIT_TEST(the_log_names_an_import_that_both_ends_apply),
     UNIT_TEST(a_hub_advertises_jetstream_only_where_it_may_exist),
     UNIT_TEST(a_tls_handshake_has_its_own_two_seconds),

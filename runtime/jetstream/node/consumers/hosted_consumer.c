@@ -371,8 +371,11 @@ bool hosted_consumer_describe(const struct hosted_consumer *c, bool as_created, 
     codec_json_object(&w);
     (as_created ? consumer_create_info_write : consumer_info_write)(
         &w, c->engine, ok ? codec_out_slice(&cluster) : SLICE_EMPTY, now_of(c));
-    if (consumer_config(c->engine)->sourcing || consumer_config(c->engine)->direct)
+    bool feeds_copy = consumer_config(c->engine)->sourcing || consumer_config(c->engine)->direct;
+    if (feeds_copy)
         stream_ancestors_write(c->stream->engine, &w);
+    if (feeds_copy && as_created) /* source/verify.c */
+        codec_json_put_int(&w, "midge_started", c->stream->shard->node->writer.run.now);
     codec_json_object_end(&w);
     free(cluster.ptr);
     return ok && codec_out_ok(info);
