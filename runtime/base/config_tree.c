@@ -132,6 +132,7 @@ bool cfg_set(struct cfg_map *map, slice key, struct cfg_value *value, struct are
     struct cfg_entry *e = find(map, key);
     if (e != NULL) {
         e->value = value;
+        e->is_repeated = true;
         return true;
     }
     if (map->count >= map->bucket_count && !map_grow(map, arena))

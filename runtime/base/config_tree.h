@@ -40,6 +40,7 @@ struct cfg_entry {
     struct cfg_value *value;
     struct cfg_entry *next; /* in the order in which keys were first seen */
     struct cfg_entry *bucket_next;
+    bool is_repeated; /* `value` has replaced an earlier one */
 };
 
 /* The buckets lie in the arena like the rest of the tree; those of base/table.h would have to be freed. */

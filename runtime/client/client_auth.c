@@ -226,22 +226,28 @@ static bool call_out(struct client *c, struct auth_attempt *t)
 
 static void attempt(struct client *c, struct auth_attempt *t);
 
-/* An outage can be long, and nats.js gives up after two errors about authentication, even timeouts. Clients
- * retry after an error that they do not know, if it ends a login. */
-static void close_without_keys(struct client *c, const struct auth *a)
+/* Closes a client whose credentials could not be checked. That is no verdict on them, so it should retry.
+ *
+ * Clients retry after an error that they do not know only if it ends a login. On an open connection, nats.go
+ * and libnats then close for good, so a reload sends none. An issuer's outage can be long, and nats.js gives
+ * up after two errors about authentication, even timeouts. */
+static void close_unchecked(struct client *c, const struct auth_attempt *t)
 {
-    client_log(c, LOG_WRN, "OIDC token cannot be checked now: %s", a->debug);
-    client_err(c, "Issuer Keys Unavailable");
+    bool lacks_keys = t->overloaded && t->auth.reason == AUTH_OIDC;
+    if (lacks_keys)
+        client_log(c, LOG_WRN, "OIDC token cannot be checked now: %s", t->auth.debug);
+    else
+        client_log(c, LOG_DBG, "Authentication Timeout");
+    if (!t->reload)
+        client_err(c, "%s", lacks_keys ? "Issuer Keys Unavailable" : "Authentication Timeout");
     client_close(c, CLOSE_AUTH_TIMEOUT);
 }
 
-/* Ends the check and frees it. Overload is no verdict on the credentials: clients retry after a timeout. */
+/* Ends the check and frees it. */
 static void conclude(struct client *c, struct auth_attempt *t)
 {
-    if (t->overloaded && t->auth.reason == AUTH_OIDC)
-        close_without_keys(c, &t->auth);
-    else if (t->overloaded || (t->auth.verdict != AUTH_OK && t->auth.no_memory))
-        client_auth_timeout(c);
+    if (t->overloaded || (t->auth.verdict != AUTH_OK && t->auth.no_memory))
+        close_unchecked(c, t);
     else
         client_conclude(c, t);
     free(t);
@@ -322,7 +328,7 @@ static void auth_job_done(void *ctx)
     t->parked = true;
     if (t->entry.timed_out) {
         auth_cancel(&t->auth, &l->reader);
-        client_auth_timeout(c);
+        close_unchecked(c, t);
         free(t);
         net_conn_resume(&c->conn);
         return;
@@ -366,7 +372,7 @@ static void recheck_later(struct client *c, struct auth_attempt *t)
     struct net_loop *l = c->conn.loop;
     auth_cancel(&t->auth, &l->reader);
     if (!net_arm(l, &c->auth_timer, l->now + RELOAD_AGAIN_NS, reload_again, c))
-        client_auth_timeout(c);
+        close_unchecked(c, t);
     free(t);
 }
 

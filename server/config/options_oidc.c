@@ -40,8 +40,19 @@ static struct codec_json_strings read_texts(struct opt_reader *r, const struct c
     return (struct codec_json_strings){texts, texts == NULL ? 0 : count};
 }
 
+/* The language lets a repeated key replace the first. A rule would then silently lose a condition or a
+ * denial. */
+static void refuse_repeats(struct opt_reader *r, const struct cfg_value *v)
+{
+    for (const struct cfg_entry *e = v->type == CFG_MAP ? v->map->first : NULL; e != NULL; e = e->next) {
+        if (e->is_repeated)
+            opt_error(r, e->value, "oidc: %.*s is given twice in one block", OPT_S(e->key));
+    }
+}
+
 static bool is_block(struct opt_reader *r, const char *what, const struct cfg_value *v)
 {
+    refuse_repeats(r, v);
     if (v->type != CFG_MAP)
         opt_error(r, v, "oidc: %s must be a block, got %s", what, opt_show(r, v));
     return v->type == CFG_MAP;
@@ -79,6 +90,10 @@ static bool set_account(struct opt_reader *r, void *into, const struct cfg_entry
 
 static bool set_permissions(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
+    refuse_repeats(r, e->value);
+    for (const struct cfg_entry *side = e->value->type == CFG_MAP ? e->value->map->first : NULL; side != NULL;
+         side = side->next)
+        refuse_repeats(r, side->value);
     ((struct oidc_rule *)into)->user.permissions = opt_read_permissions(r, e->value);
     return true;
 }
@@ -371,6 +386,7 @@ bool opt_read_oidc(struct opt_reader *r, void *into, const struct cfg_entry *e)
             opt_error(r, v, "oidc must be a block with a list `issuers`");
         return true;
     }
+    refuse_repeats(r, v);
     struct oidc_config *config = arena_alloc(r->arena, sizeof *config);
     if (config != NULL && opt_read_block(r, &opt_oidc_block, config, v->map, NULL) &&
         config->issuer_count > 0)

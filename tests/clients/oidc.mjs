@@ -4,6 +4,7 @@ import { execFile, spawn, spawnSync } from 'node:child_process';
 import { createHmac } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createConnection } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ALGORITHMS, Key, Provider, Site, connectLine, converse, encode, keySet, login, now } from './oidc_issuer.mjs';
@@ -377,8 +378,16 @@ const tests = {
         const peer = await Peer.start(remote(ISSUER, `jwks_url: "${site.url}/keys"`));
         await until(async () => await login(peer.port, { auth_token: token() }) === 'PONG', 'the keys');
         const nc = await peer.connect({ token: token(), reconnect: false });
+        const raw = createConnection(peer.port, '127.0.0.1');
+        const rawClosed = once(raw, 'close');
+        let received = '';
+        raw.on('data', (bytes) => received += bytes).write(`CONNECT ${JSON.stringify({ auth_token: token() })}\r\nPING\r\n`);
+        await until(() => received.includes('PONG'), 'the raw login');
         await reload(peer, '/keys', '/silent');
         await within(nc.closed(), 'the end of the connection');
+        await within(rawClosed, 'the end of the raw connection');
+        // nats.go and libnats never reconnect after an error that they do not know, once they are logged in.
+        assert.doesNotMatch(received, /-ERR/);
         await peer.logs(/OIDC token cannot be checked now/);
         assert.doesNotMatch(peer.output, /OIDC token refused/);
         await site.stop();
@@ -594,6 +603,9 @@ const tests = {
             [oidc('{account: NONE}'), /not defined/],
             [oidc('{account: APP, permisions {}}'), /unknown field/],
             [oidc('{account: APP, match { groups: [] }}'), /is empty/],
+            [oidc('{account: APP, match { groups: staff, groups: oncall }}'), /groups is given twice/],
+            [oidc('{account: APP, match { groups: staff }, match { team: a }}'), /match is given twice/],
+            [subjects('publish { deny: a, deny: b }'), /deny is given twice/],
             [oidc('{account: APP, connection_types: LEAFNODE}'), /no leaf nodes/],
             [oidc('{account: APP, connection_types: []}'), /needs a connection type/],
             [oidc(undefined, 'algorithms: HS256'), /not "HS256"/],
