@@ -7,7 +7,12 @@
 
 #include "server/cli/connection.h"
 
-enum { API_STREAM_NOT_FOUND = 10059, API_CONSUMER_NOT_FOUND = 10014, API_NO_MESSAGE = 10037 };
+enum {
+    API_STREAM_NOT_FOUND = 10059,
+    API_CONSUMER_NOT_FOUND = 10014,
+    API_NO_MESSAGE = 10037,
+    API_TOO_MANY_REPLICAS = 10126
+};
 
 /* Returns the whole subject. */
 slice api_subject(slice suffix);

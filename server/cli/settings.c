@@ -163,6 +163,9 @@ const struct settings *settings_get(void)
     if (s.timeout <= 0)
         cli_fail(CLI_USAGE, "the timeout must be above 0");
     s.urls = setting("server", "NATS_URL", context, "url");
+    if (flag_given("context") && !flag_given("server") && variable("NATS_URL") != NULL &&
+        json_get_text(context, "url").len > 0 && !slice_eq_str(json_get_text(context, "url"), s.urls))
+        cli_note("NATS_URL overrides the server of the context %s", flag_text("context"));
     if (s.urls == NULL)
         s.urls = "127.0.0.1:4222";
     return &s;

@@ -130,6 +130,8 @@ static void run_check(void)
         cli_fail(CLI_FAILED, "%s has no oidc block", flag_text("config"));
     slice input = cli_read_file(flag_given("token-file") ? flag_text("token-file") : "-", INPUT_MAX);
     slice text = cli_split(&input, '\0');
+    if (text.len == 0)
+        refuse("the input is empty; pass the token on standard input, or with --token-file");
     const struct oidc_issuer *issuer = oidc_issuer_of(options->oidc, text);
     if (issuer == NULL)
         refuse_foreign(options->oidc, text);

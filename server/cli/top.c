@@ -67,38 +67,69 @@ static size_t begin_screen(void)
     return (size_t)size.ws_row - HEAD_LINES;
 }
 
+struct row {
+    slice connection;
+    size_t place; /* in the server's reply */
+    double rates[COUNTERS], rank;
+};
+
+/* Returns the counter that --sort names, or COUNTERS. The server orders by its total, but the table shows its
+ * rate. */
+static size_t sorted_counter(void)
+{
+    static const char *const sorts[COUNTERS] = {"msgs_from", "msgs_to", "bytes_from", "bytes_to"};
+    size_t i = 0;
+    while (i < COUNTERS && (!flag_given("sort") || strcmp(flag_text("sort"), sorts[i]) != 0))
+        i++;
+    return i;
+}
+
+static int by_rank(const void *a, const void *b)
+{
+    const struct row *x = a, *y = b;
+    return x->rank > y->rank ? -1 : x->rank < y->rank ? 1 : (x->place > y->place) - (x->place < y->place);
+}
+
+static void add_row(struct output_table *t, const struct row *r)
+{
+    slice c = r->connection, mqtt = json_get_text(c, "mqtt_client");
+    output_table_add(t, (slice[]){json_of_int(json_get_int(c, "cid")),
+                                  cli_format("%.*s:%lld", CLI_S(json_get_text(c, "ip")),
+                                             (long long)json_get_int(c, "port")),
+                                  mqtt.len > 0 ? mqtt : json_get_text(c, "name"),
+                                  json_of_int(json_get_int(c, "subscriptions")),
+                                  size_of((double)json_get_int(c, "pending_bytes")),
+                                  cli_format("%.0f", r->rates[0]), cli_format("%.0f", r->rates[1]),
+                                  size_of(r->rates[2]), size_of(r->rates[3]), json_get_text(c, "uptime")});
+}
+
 static void show(slice reply, const struct sample *before, struct sample *now, size_t most)
 {
     struct output_table t =
         output_table_of("CID,ADDRESS,NAME,SUBS,PENDING,MSGS IN/S,MSGS OUT/S,IN/S,OUT/S,UPTIME");
-    size_t rows = begin_screen();
+    struct row *rows = cli_alloc(most * sizeof *rows);
+    size_t visible = begin_screen(), sorted = sorted_counter();
     double totals[COUNTERS] = {0}, seconds = (double)(now->time - before->time + 1) / (double)CLI_SECOND;
     now->count = 0;
     for (struct json_walk w = json_walk_of(json_get(reply, "data.connections"));
-         now->count < most && json_next(&w);) {
-        struct counters *c = &now->items[now->count++];
-        slice mqtt = json_get_text(w.value, "mqtt_client");
-        double rates[COUNTERS];
+         now->count < most && json_next(&w); now->count++) {
+        struct counters *c = &now->items[now->count];
+        struct row *r = &rows[now->count];
+        *r = (struct row){.connection = w.value, .place = now->count};
         c->cid = json_get_int(w.value, "cid");
         const struct counters *old = bsearch(c, before->items, before->count, sizeof *c, by_cid);
         for (size_t i = 0; i < COUNTERS; i++) {
             c->values[i] = json_get_int(w.value, counter_names[i]);
-            rates[i] = old != NULL && old->values[i] < c->values[i]
-                           ? ((double)c->values[i] - (double)old->values[i]) / seconds
-                           : 0;
-            totals[i] += rates[i];
+            r->rates[i] = old != NULL && old->values[i] < c->values[i]
+                              ? ((double)c->values[i] - (double)old->values[i]) / seconds
+                              : 0;
+            totals[i] += r->rates[i];
         }
-        if (now->count <= rows)
-            output_table_add(&t, (slice[]){json_of_int(c->cid),
-                                           cli_format("%.*s:%lld", CLI_S(json_get_text(w.value, "ip")),
-                                                      (long long)json_get_int(w.value, "port")),
-                                           mqtt.len > 0 ? mqtt : json_get_text(w.value, "name"),
-                                           json_of_int(json_get_int(w.value, "subscriptions")),
-                                           size_of((double)json_get_int(w.value, "pending_bytes")),
-                                           cli_format("%.0f", rates[0]), cli_format("%.0f", rates[1]),
-                                           size_of(rates[2]), size_of(rates[3]),
-                                           json_get_text(w.value, "uptime")});
+        r->rank = sorted < COUNTERS ? r->rates[sorted] : 0;
     }
+    qsort(rows, now->count, sizeof *rows, by_rank);
+    for (size_t i = 0; i < now->count && i < visible; i++)
+        add_row(&t, &rows[i]);
     qsort(now->items, now->count, sizeof *now->items, by_cid);
     output_line("Server %.*s: %zu of %lld connections", CLI_S(json_get_text(reply, "server.name")),
                 now->count, (long long)json_get_int(reply, "data.total"));

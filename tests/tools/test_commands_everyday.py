@@ -78,6 +78,9 @@ def test_contexts(p):
     assert p.json("account", "info")["user"]["account"] == "APP"
     p.run("context", "copy", "app", "sys", "--user", "sys", "--description", "\x1b[2J")
     assert p.json("--context", "sys", "account", "info")["user"]["account"] == "SYS"
+    p.env["NATS_URL"] = f"nats://127.0.0.1:{port}"
+    assert b"NATS_URL overrides" in p.start("--context", "sys", "rtt", ready=False).communicate()[1]
+    del p.env["NATS_URL"]
     file = p.dir / "nats/context/app.json"
     assert file.stat().st_mode & 0o777 == 0o600
     file.write_text(json.dumps({**json.loads(file.read_text()), "color_scheme": "red"}))
@@ -181,6 +184,15 @@ def test_top_events_and_rtt(p):
     assert own.count("Server s: ") == own.count("watched\\x1b") == 2
     assert "watched\\x1b" in whole
     assert "watched\x1b" in [c.get("name") for c in json.loads(p.run("top", "-r", 1, "--json"))["connections"]]
+    for _ in range(500):
+        client.send("earlier", b"x")
+    client.call("$JS.API.INFO", {})
+    busy = p.start("pub", "now", "x", "--count", "400", "--sleep", "100ms", "--connection-name", "busy", ready=False)
+    while "busy" not in p.run("top", "-r", 1):
+        assert busy.poll() is None
+    last = p.run("top", "-r", 2, "-d", "1s", "--sort", "msgs_from").split("Server s: ")[-1]
+    assert last.index("busy") < last.index("watched")
+    busy.kill()
     p.run("events", "--filter", "(", code=USAGE)
     [rtt] = p.json("rtt", 3)
     assert rtt["name"] == "s" and 0 < rtt["min_ns"] <= rtt["average_ns"] <= rtt["max_ns"]
@@ -206,6 +218,9 @@ def test_in_a_cluster(p):
     assert p.run("top", "n0", "-r", 1).startswith("Server n0: ")
     assert len(p.json("bench", "--replicas", 3, "--msgs", 20)[0]["results"]) == 8
     assert p.json("stream", "ls", "--all") == ["OBJ_B", "S"]
+    for count, result in (1, "2 created"), (3, "2 updated"):
+        file = f"streams {{ T {{ replicas: {count}, consumers {{ C {{ replicas: {count} }} }} }} }}"
+        assert result in p.run("apply", "-", "--timeout", "30s", stdin=file.encode())
 
 
 def test_password_hashes(p):

@@ -46,6 +46,16 @@ static void print_step(const struct item *item, bool done)
     output_flush();
 }
 
+/* The plan has checked the consumer's replicas. So if they are too many, its stream is still scaling up. */
+static slice put_consumer(const struct item *item, const char *action)
+{
+    for (int64_t deadline = connection_deadline();; cli_sleep(CLI_SECOND / 4)) {
+        slice reply = api_try_put_consumer(item->stream, item->name, item->wanted, action);
+        if (api_error(reply) != API_TOO_MANY_REPLICAS || cli_now() >= deadline)
+            return reply;
+    }
+}
+
 /* A stream cannot be created sealed. */
 static void send_config(const struct item *item)
 {
@@ -53,7 +63,7 @@ static void send_config(const struct item *item)
                             CLI_S(item_title(item)));
     bool creates = item->info.len == 0;
     if (item->kind == ITEM_CONSUMER) {
-        api_put_consumer(what, item->stream, item->name, item->wanted, creates ? "create" : "update");
+        api_check(put_consumer(item, creates ? "create" : "update"), what);
         return;
     }
     if (creates)
