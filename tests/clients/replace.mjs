@@ -46,7 +46,7 @@ async function replace(peers, i, program, jsm) {
     await peers[i].restart();
     assert.equal(await isMidge(peers[i].port), program !== go);
     await until(`s${i} has everything again`, isWhole(jsm));
-    if (program === midge && others.some((peer) => peer.program !== midge))
+    if (program === midge && others.some((peer) => peer.program === go))
         await peers[i].logs(/is a Go server or an earlier midge/);
     console.log(`  s${i} is ${program === go ? 'a Go server' : program} now; ${await stop()} messages went between the others`);
 }

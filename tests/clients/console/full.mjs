@@ -377,6 +377,7 @@ expectWarnings({
     passwordsAndPermissions: [/set hardening\.check_targets/, LOGIN_REFUSED, PLAIN_ERASE, VIOLATION],
     operatorMode: [PLAIN_ERASE, VIOLATION],
     rollingRestart: [PLAIN_ERASE],
+    tlsProxyAndDashboard: [/^Problem stream_full:/],
     oidc: [/set hardening\.check_targets/, VIOLATION],
 });
 
