@@ -26,7 +26,7 @@ MAPS = ("runtime/store/file/fs_private.h", "runtime/fabric/leaf/leaf_private.h",
 SOURCE = re.compile(r"`(\w[\w/]*\.[ch])`")
 FENCE = re.compile(r"^ *```(\w*)\n(.*?)^ *```\n", re.M | re.S)
 DEFECT = r"[A-Z]{4,}-\d+"
-ONLY_IN_MIDGE = ("ORDER-", "TIER-")  # The Go server has no such feature to compare.
+ONLY_IN_MIDGE = ("ORDER-", "TIER-", "TOOL-")  # The Go server has no such feature to compare.
 counts = {"passed": 0, "failed": 0, "skipped": 0}
 
 
