@@ -187,6 +187,22 @@ static void find_existing(struct account_streams all)
     }
 }
 
+/* The server sets the files of such a stream aside when it has received the backup. */
+static void refuse_replacing_failed(struct account_streams all)
+{
+    slice names = SLICE_EMPTY;
+    for (struct json_walk w = json_walk_of(failed_streams()); json_next(&w);) {
+        if (account_find(all, w.key) != NULL)
+            names = json_push(names, json_of_text(w.key));
+    }
+    if (names.len > 0)
+        cli_fail(
+            CLI_FAILED,
+            "nothing was restored, because the server has files of these streams that it could not recover "
+            "(--skip keeps one, and --replace sets the others aside): %.*s",
+            CLI_S(json_get_list(names, "")));
+}
+
 /* A broker creates its streams when it starts. One that has never had a message holds nothing to keep. */
 static bool is_unused_by_mqtt(const struct account_stream *s)
 {
@@ -257,7 +273,7 @@ static void check_skipped(const char *directory, struct account_streams all)
             known = name[0] != '\0' && slice_eq_str(json_get_text(all.items[k].record, "next"), name);
         for (struct json_walk w = json_walk_of(stream_names()); !known && json_next(&w);)
             known = slice_eq_str(json_get_text(w.value, ""), name);
-        if (!known)
+        if (!known && json_get_key(failed_streams(), slice_str(name)).len == 0)
             cli_fail(CLI_NOT_FOUND,
                      "--skip %s names no stream of the backup or the account; nothing was changed", name);
     }
@@ -269,6 +285,8 @@ static void run_account_restore(void)
     size_t step = 0, restored = 0;
     if (flag_on("replace"))
         check_skipped(operand(0), all);
+    else
+        refuse_replacing_failed(all);
     find_existing(all);
     for (size_t i = 0; i < all.count; i++) {
         choose_config(&all.items[i]);

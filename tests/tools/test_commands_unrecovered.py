@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """test_commands_unrecovered.py BUILD: backups and restores of an account in which a stream or consumer is lost."""
 import os
+import re
 import shutil
 import sys
 
@@ -117,6 +118,62 @@ def test_backup_of_a_vanished_stream_is_kept(p):
     p.run("account", "backup", "b", "-f")
     p.run("stream", "restore", copy)
     assert a.api("STREAM.INFO.LOST")["state"]["messages"] == 3
+
+
+def test_backup_fails_for_an_unreadable_consumer(p):
+    if p.program != MIDGE:
+        return
+    a = Account(p, "--retention", "workqueue")
+    a.restart(lambda stream: os.truncate(stream / "obs/w/meta.inf", 9))
+    assert "consumer 'w' could not be recovered" in p.run("account", "backup", "b", "-f", code=REFUSED)
+    p.run("account", "backup", "other", "--no-consumers")
+    p.run("consumer", "add", "LOST", "w")
+    p.run("account", "backup", "b", "-f")
+
+
+def test_create_loads_the_consumers(p):
+    if p.program != MIDGE:
+        return
+    a = Account(p, "--retention", "interest")
+    config = a.api("STREAM.INFO.LOST")["config"]
+    a.restart(empty_metadata)
+    a.api("STREAM.CREATE.LOST", **config)
+    a.client.call("LOST", 3)
+    assert a.api("STREAM.INFO.LOST")["state"]["messages"] == 4
+    assert a.api("CONSUMER.INFO.LOST.w")["num_pending"] == 4
+    assert "missing" not in a.api("STREAM.NAMES")
+
+
+def test_create_keeps_the_messages_of_an_unreadable_consumer(p):
+    if p.program != MIDGE:
+        return
+    a = Account(p, "--retention", "interest")
+    a.restart(lambda stream: (empty_metadata(stream), os.truncate(stream / "obs/w/meta.inf", 9)))
+    a.api("STREAM.CREATE.LOST", name="LOST", retention="interest")
+    a.client.call("LOST", 3)
+    assert a.api("STREAM.INFO.LOST")["state"]["messages"] == 4
+
+
+def check_restore_sets_aside(p, damage):
+    if p.program != MIDGE:
+        return
+    a = Account(p)
+    a.restart(damage)
+    assert "--replace sets" in p.run("account", "restore", "b", "--skip", "KEPT", code=REFUSED)
+    p.run("account", "restore", "b", "--replace", "-f")
+    for _ in range(2):
+        assert a.api("CONSUMER.INFO.LOST.w")["num_pending"] == 3
+        assert "missing" not in a.api("STREAM.NAMES")
+        assert re.search(r"unrecovered .*LOST", p.run("store", "set-aside", "js"))
+        a.restart(lambda _: None)
+
+
+def test_restore_replaces_an_unreadable_stream(p):
+    check_restore_sets_aside(p, empty_metadata)
+
+
+def test_restore_replaces_an_unusable_store(p):
+    check_restore_sets_aside(p, unusable_store)
 
 
 if __name__ == "__main__":

@@ -204,6 +204,8 @@ struct js_api_sink {
     /* Stores the names of at most `most` of the account's stored streams that could not be recovered, and
      * returns their number. May be NULL. */
     size_t (*failed_streams)(void *ctx, slice account, slice *names, size_t most);
+    /* Returns true if the stream is one of those, and nothing is about to open it. May be NULL. */
+    bool (*has_failed)(void *ctx, slice account, slice stream);
 };
 
 /* The engine borrows the slices and `meta` for its lifetime. */

@@ -112,6 +112,17 @@ static const struct codec_json_field restore_rows[] = {
 static const struct codec_json_table restore_table =
     CODEC_JSON_TABLE("server.JSApiStreamRestoreRequest", struct restore_body, restore_rows);
 
+/* The catalog has a stream whose metadata could be read, although its store did not open. Its files stay
+ * until the upload is complete. */
+static void drop_failed_stream(const struct js_call *call, struct meta_account *a)
+{
+    const struct js_api_sink *sink = &call->api->options.sink;
+    struct meta_stream *s = meta_stream(a, call->stream);
+    if (s != NULL && !s->hidden && sink->has_failed != NULL &&
+        sink->has_failed(sink->ctx, call->r.account, call->stream))
+        meta_stream_drop(s);
+}
+
 /* The stream is not there yet, but nobody else may have its name. */
 static struct meta_stream *reserve(struct js_call *call, struct meta_account *a, struct stream_config *c)
 {
@@ -122,8 +133,10 @@ static struct meta_stream *reserve(struct js_call *call, struct meta_account *a,
         js_fail(&call->failure, JS_ERR_STREAM_MISMATCH);
     else if (js_name_has_separator(c->name))
         js_fail(&call->failure, JS_ERR_STREAM_NAME_CONTAINS_PATH_SEPARATORS);
-    else
+    else {
+        drop_failed_stream(call, a);
         s = meta_stream_restore(a, c, call->now, &call->failure);
+    }
     return s;
 }
 

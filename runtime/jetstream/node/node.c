@@ -97,6 +97,12 @@ static size_t api_failed_streams(void *ctx, slice account, slice *names, size_t 
     return a != NULL ? js_load_failed_streams(a, names, most) : 0;
 }
 
+static bool api_has_failed(void *ctx, slice account, slice stream)
+{
+    const struct js_account *a = js_account_find(ctx, account);
+    return a != NULL && js_load_has_failed(a, stream);
+}
+
 static void api_random(void *ctx, void *buf, size_t len)
 {
     env_random(((struct js_node *)ctx)->options.env, buf, len);
@@ -150,7 +156,8 @@ static bool make_engines(struct js_node *n)
                                                .disposition = js_clustered_responder,
                                                .alternates = api_alternates,
                                                .pins_settings = api_pins_settings,
-                                               .failed_streams = api_failed_streams},
+                                               .failed_streams = api_failed_streams,
+                                               .has_failed = api_has_failed},
                                       .server = o->server,
                                       .version = o->version,
                                       .domain = o->domain,

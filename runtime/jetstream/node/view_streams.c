@@ -123,6 +123,18 @@ static void check_publishes(const struct hosted_stream *h, struct finding about,
                        (unsigned long long)service.mqtt_refusals);
 }
 
+struct consumer_search {
+    struct finding about;
+    const struct finding_sink *sink;
+};
+
+static void report_failed_consumer(void *ctx, slice name)
+{
+    struct consumer_search *s = ctx;
+    s->about.consumer = name;
+    problem_report(s->sink, PROBLEM_CONSUMER_OFFLINE, s->about, "it could not be recovered");
+}
+
 /* The health check names only a stream that fails it, and not its consumers too. Returns their number. */
 static size_t check_consumers(const struct hosted_stream *h, struct finding about, bool stream_fails,
                               const struct finding_sink *sink)
@@ -130,6 +142,7 @@ static size_t check_consumers(const struct hosted_stream *h, struct finding abou
     char text[JS_HEALTH_TEXT];
     size_t count = h->consumers.hosted.count;
     int64_t now = js_shard_now(h->shard);
+    hosted_consumers_find_failed(h, report_failed_consumer, &(struct consumer_search){about, sink});
     for (size_t i = 0; i < h->consumers.hosted.count; i++) {
         const struct hosted_consumer *c = h->consumers.hosted.items[i].value;
         about.consumer = h->consumers.hosted.items[i].name;

@@ -140,6 +140,11 @@ void stream_note_unopened(struct stream *s, slice consumer)
     snprintf(m->unopened, sizeof m->unopened, "%.*s", (int)consumer.len, (const char *)consumer.ptr);
 }
 
+bool stream_has_unopened(const struct stream *s)
+{
+    return s->consumer_registry.unopened[0] != '\0';
+}
+
 const char *stream_awaited_consumer(const struct stream *s)
 {
     const char *name = s->consumer_registry.unopened;

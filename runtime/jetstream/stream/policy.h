@@ -61,6 +61,8 @@ void stream_set_informed(struct stream *, bool informed);
  * keeps all messages until a consumer of that name joins. After "*" or a second name, it keeps them until it
  * is opened again. */
 void stream_note_unopened(struct stream *, slice consumer);
+/* Returns false if each consumer that was noted in that way has joined. */
+bool stream_has_unopened(const struct stream *);
 /* Returns the name for which an interest stream keeps all messages, or NULL. The stream owns the text. */
 const char *stream_awaited_consumer(const struct stream *);
 /* Says whether the stream is changing its servers. Consumers reach a server after their stream and leave it

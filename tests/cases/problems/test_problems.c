@@ -721,6 +721,23 @@ static void every_row_is_raised_and_cleared(void)
     }
 }
 
+static void a_single_server_reports_a_consumer_that_it_cannot_recover(void)
+{
+    begin(1);
+    NEED(create("\"storage\":\"file\""));
+    add_consumer(EXPLICIT);
+    rig_stop(&rig, 0);
+    sim_disk_fail(sim_server_disk(rig.servers[0]),
+                  (struct sim_disk_rule){
+                      .ops = SIM_OP(SIM_OPEN), .path = RIG_STREAM_DIR "/obs/c/meta.inf", .error = -EIO});
+    rig_start(&rig, 0);
+    warns(0, PROBLEM_CONSUMER_OFFLINE, "1 consumer is offline: 'A > S > c' (it could not be recovered)");
+    sim_disk_heal(sim_server_disk(rig.servers[0]));
+    add_consumer(EXPLICIT);
+    clears(0, PROBLEM_CONSUMER_OFFLINE);
+    end();
+}
+
 /* ---- healthy use ---- */
 
 static void long_jobs_and_abandoned_consumers_are_no_problem(void)
@@ -856,6 +873,7 @@ static void other_accounts_stay_hidden(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(every_row_is_raised_and_cleared),
+    UNIT_TEST(a_single_server_reports_a_consumer_that_it_cannot_recover),
     UNIT_TEST(long_jobs_and_abandoned_consumers_are_no_problem),
     UNIT_TEST(a_rolling_restart_is_only_about_the_server_that_is_away),
     UNIT_TEST(ephemeral_consumers_of_an_absent_server_are_no_problem),

@@ -412,11 +412,26 @@ static void start_late(void *ctx)
     look(s);
 }
 
+static void refuse_failed_consumer(void *why, slice name)
+{
+    js_fail_text(why, JS_ERR_STREAM_SNAPSHOT,
+                 "consumer '%.*s' could not be recovered; create it again, or back up without consumers",
+                 LOG_SLICE(name));
+}
+
 bool js_snapshot_begin(struct hosted_stream *h, const struct js_task *t, struct js_saved_consumer *elsewhere,
                        struct js_failure *why)
 {
     JS_ASSERT_OWNER(h->shard);
     const struct js_snapshot_request *r = &t->snapshot;
+    struct js_failure refusal = {0};
+    if (!r->no_consumers)
+        hosted_consumers_find_failed(h, refuse_failed_consumer, &refusal);
+    if (refusal.error != JS_OK) {
+        js_saved_free(elsewhere);
+        *why = refusal;
+        return false;
+    }
     struct js_snapshot *s = calloc(1, sizeof *s);
     if (s == NULL) {
         js_saved_free(elsewhere);

@@ -190,6 +190,9 @@ enum store_rc hosted_consumer_close(struct hosted_consumer *, enum consumer_end 
 /* Opens each consumer of the list on an open stream, and logs those that fail. The caller
  * keeps the list. Returns false on allocation failure, and in a restore on any failure. */
 bool hosted_consumers_open(struct hosted_stream *, struct found_consumer *, struct js_failure *);
+/* Calls `fn` for each consumer that an open stream of a single server has on the disk and could not open. The
+ * name "*" means that they cannot be listed. It waits for the disk only after such a failure. */
+void hosted_consumers_find_failed(const struct hosted_stream *, void (*fn)(void *ctx, slice name), void *ctx);
 /* [any] Sets the `state` from which the consumer's other replicas start. Returns false on allocation failure.
  */
 bool found_consumer_note_state(struct found_consumer *, const struct consumer_store *);

@@ -1,7 +1,9 @@
 #include "base/sync_exemption.h"
+#include "jetstream/directory/stored.h"
 #include "jetstream/group_log/consumer_state_json.h"
 #include "jetstream/node/consumers/hosted_consumer.h"
 #include "jetstream/node/hosted/hosted_log.h"
+#include "jetstream/stream/policy.h"
 
 void hosted_warn_unrecovered(const struct hosted_stream *h, slice consumer, const char *why)
 {
@@ -67,4 +69,26 @@ bool hosted_consumers_open(struct hosted_stream *h, struct found_consumer *c, st
             return js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES);
     }
     return true;
+}
+
+void hosted_consumers_find_failed(const struct hosted_stream *h, void (*fn)(void *ctx, slice name), void *ctx)
+{
+    JS_ASSERT_OWNER(h->shard);
+    const struct js_node *n = h->shard->node;
+    if (n->clustered != NULL || h->dir == NULL || !stream_has_unopened(h->engine))
+        return;
+    BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
+    char obs[DISK_PATH_MAX];
+    struct files_list list = {0};
+    enum store_rc rc =
+        files_path(obs, h->dir, "obs") ? files_list_dir(n->root.disk, obs, &list) : STORE_INVALID;
+    if (rc != STORE_OK && (rc != STORE_NOT_FOUND || disk_is_link(n->root.disk, obs)))
+        fn(ctx, SLICE_LIT("*"));
+    for (size_t i = 0; rc == STORE_OK && i < list.count; i++) {
+        slice name = slice_str(list.names[i]);
+        if (list.is_dir[i] && list.names[i][0] != '.' && names_get(&h->consumers.hosted, name) == NULL &&
+            stored_has_consumer(&n->root, h->dir, name))
+            fn(ctx, name);
+    }
+    files_free_list(&list);
 }

@@ -81,6 +81,7 @@ struct js_goal {
     bool assigned;                    /* it comes from the meta group's table */
     bool shared;                      /* other servers have the same goal, and one of them may reply */
     bool revocable;                   /* it is a new creation, which the meta leader takes back if it fails */
+    bool lacks_consumers;             /* the stream's directory may have some besides `consumers` */
     enum js_removal_reason why;       /* of JS_WANT_EMPTIED and JS_WANT_REMOVED */
     struct found_consumer *consumers; /* R1 consumers whose files are in the stream's directory; or NULL */
     const char *restored;             /* the directory of the backup that the stream comes from; or NULL */

@@ -4,6 +4,7 @@
 #include "jetstream/node/control/removal.h"
 #include "jetstream/node/hosted/hosted.h"
 #include "jetstream/node/replica/replica.h"
+#include "jetstream/stream/policy.h"
 #include "jetstream/stream/restored.h"
 
 static void end(struct js_goal *g, enum js_goal_result result)
@@ -82,6 +83,8 @@ static bool open_all(struct js_goal *g)
         return js_fail(&g->failure, JS_ERR_INSUFFICIENT_RESOURCES);
     if (g->restored != NULL && !hosted_source_track(h)) /* for the first Raft snapshot */
         return js_fail(&g->failure, JS_ERR_INSUFFICIENT_RESOURCES);
+    if (g->lacks_consumers)
+        stream_note_unopened(h->engine, SLICE_LIT("*"));
     if (!hosted_consumers_open(h, g->consumers, &g->failure))
         return false;
     return g->restored == NULL || stream_await_assignments(h->engine) ||

@@ -16,6 +16,7 @@ static const struct {
     [JS_REMOVAL_NAME_TAKEN] = {"name_taken", "the cluster has another one of that name"},
     [JS_REMOVAL_SUBJECTS_TAKEN] = {"subjects_taken", "another stream of the cluster has its subjects"},
     [JS_REMOVAL_FORMER_REPLICA] = {"former_replica", "it is one of several replicas, and may be behind"},
+    [JS_REMOVAL_RESTORED_OVER] = {"unrecovered", "it could not be recovered, and a backup replaces it"},
 };
 
 const char *js_removal_word(enum js_removal_reason why)

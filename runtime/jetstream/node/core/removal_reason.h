@@ -19,6 +19,7 @@ enum js_removal_reason {
     JS_REMOVAL_NAME_TAKEN,     /* the cluster has another asset of that name */
     JS_REMOVAL_SUBJECTS_TAKEN, /* the cluster has another stream with its subjects */
     JS_REMOVAL_FORMER_REPLICA, /* the stream is one of several copies, and perhaps not the latest */
+    JS_REMOVAL_RESTORED_OVER,  /* the stream could not be recovered, and a restore takes its name */
     /* A replica does not match its log, and is fetched again. Its consumers stay in their place. */
     JS_REMOVAL_DIVERGED,
     /* The same, but the item stays, because it may have the only copy of acknowledged messages. */

@@ -3,6 +3,7 @@
 #include "jetstream/catalog/restored_consumer.h"
 #include "jetstream/node/consumers/hosted_consumer.h"
 #include "jetstream/node/control/control.h"
+#include "jetstream/node/control/removal.h"
 #include "jetstream/node/recovery/recovery.h"
 #include "jetstream/stream/policy.h"
 
@@ -464,6 +465,53 @@ bool js_load_again(struct js_account *a, slice stream)
     snprintf(name, sizeof name, "%.*s", ROOT_TEXT(stream));
     read_stream(&(struct js_loader){.node = n, .account = a}, name);
     return true;
+}
+
+/* ---- a client takes the name of an unrecovered stream ---- */
+
+bool js_load_has_failed(const struct js_account *a, slice stream)
+{
+    const struct js_unrecovered *l = find_unrecovered(a, stream);
+    const struct hosted_stream *h = names_get(&a->streams, stream);
+    return l != NULL && !l->opening && (h == NULL || h->control->latest == NULL);
+}
+
+/* Frees the consumers that this release cannot run, and returns the others. */
+static struct found_consumer *without_unsupported(struct found_consumer *all)
+{
+    for (struct found_consumer **at = &all, *c; (c = *at) != NULL;) {
+        if (c->offline[0] == 0) {
+            at = &c->next;
+            continue;
+        }
+        *at = c->next;
+        c->next = NULL;
+        stored_free_consumers(c);
+    }
+    return all;
+}
+
+bool js_load_for_create(struct js_account *a, slice stream, struct found_consumer **consumers,
+                        bool *lacks_some)
+{
+    JS_ASSERT_API_LOOP(a->node);
+    char dir[DISK_PATH_MAX];
+    struct meta_stream *m = js_node_listed(a->node, a->account->name, stream);
+    if (!js_load_has_failed(a, stream) || m == NULL || m->config.storage != STORE_FILE ||
+        !stream_dir(a, find_unrecovered(a, stream)->name, dir))
+        return true;
+    struct js_loader l = {.node = a->node, .account = a};
+    *consumers = without_unsupported(read_consumers(&l, m, dir, NULL));
+    *lacks_some = l.unreadable || l.unsupported[0] != 0;
+    return !l.no_memory;
+}
+
+void js_load_set_aside(struct js_account *a, slice stream)
+{
+    JS_ASSERT_API_LOOP(a->node);
+    if (js_load_has_failed(a, stream))
+        (void)js_remove(a->node, &(struct js_removal){JS_REMOVAL_RESTORED_OVER,
+                                                      .name = {a->account->name, stream, SLICE_EMPTY}});
 }
 
 /* ---- one after the other ---- */

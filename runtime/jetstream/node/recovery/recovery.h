@@ -83,6 +83,19 @@ void js_load_mark_recovered(struct js_account *, slice name);
  * The name "*" stands for streams that could not be listed. The names are valid until the end of the turn. */
 size_t js_load_failed_streams(const struct js_account *, slice *names, size_t most);
 
+/* ---- one stream ---- */
+
+/* The creation of an unrecovered stream opens the files that are there. Call this before, and it reads their
+ * consumers into the catalog and into `consumers`, which the caller owns in either case. It sets `lacks_some`
+ * if there may be others. For any other stream it does nothing. Returns false on allocation failure. */
+bool js_load_for_create(struct js_account *, slice stream, struct found_consumer **consumers,
+                        bool *lacks_some);
+/* Returns true if the stream is unrecovered, and nothing is about to open or remove it. */
+bool js_load_has_failed(const struct js_account *, slice stream);
+/* Sets aside the directory of such a stream, so that a restore can take its place, and logs a failure. For
+ * any other stream it does nothing. */
+void js_load_set_aside(struct js_account *, slice stream);
+
 /* Fits a stored consumer to its restored stream, which is not open, and sets its `state`. Returns false on a
  * failure. */
 bool js_load_restored_again(const struct js_account *, const struct stream_config *, struct found_consumer *);

@@ -457,6 +457,8 @@ static void begin_job(struct js_restore *r)
     r->waiting = t;
     r->busy = true;
     r->finish = r->complete;
+    if (r->finish && r->unpacker.rc == STORE_OK)
+        js_load_set_aside(r->account, slice_str(r->name));
     net_disarm(r->node->api_loop, &r->stall);
     internal_sub_resume(&r->box); /* `waiting` has room again */
     run_job(r, work, job_done);

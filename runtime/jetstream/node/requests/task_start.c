@@ -76,6 +76,10 @@ static bool post_goal(struct js_account *a, struct js_waiter *w)
         return js_fail_text(&w->failure,
                             t->consumer.len > 0 ? JS_ERR_CONSUMER_STORE_FAILED : JS_ERR_STREAM_STORE_FAILED,
                             "%s", "the files of its deleted predecessor cannot be removed");
+    bool lacks_consumers = false;
+    if (t->kind == JS_STREAM_CREATE && w->with.restore == NULL &&
+        !js_load_for_create(a, t->stream, &w->with.consumers, &lacks_consumers))
+        return js_fail(&w->failure, JS_ERR_INSUFFICIENT_RESOURCES);
     struct js_goal *g = js_goal_new(creates(t) ? JS_WANT_RUNNING : JS_WANT_UPDATED, t->stream, t->consumer);
     if (g == NULL)
         return js_fail(&w->failure, JS_ERR_INSUFFICIENT_RESOURCES);
@@ -84,6 +88,7 @@ static bool post_goal(struct js_account *a, struct js_waiter *w)
     g->created = t->created;
     g->advises = true;
     g->consumers = w->with.consumers;
+    g->lacks_consumers = lacks_consumers;
     g->restored = w->with.restore != NULL ? js_restore_dir(w->with.restore) : NULL;
     g->client = w;
     if (js_goal_post(g, a))
