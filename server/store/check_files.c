@@ -178,7 +178,8 @@ static int add_name(void *ctx, const char *name, bool is_dir)
     static const char *const left[] = {".blk.tmp", ".new", ".key.tmp", ".key.new", ".idx"};
     for (size_t i = 0; i < sizeof left / sizeof left[0]; i++) {
         uint32_t number = block_number(name, left[i]);
-        if (!is_dir && number > 0 && number < UINT32_MAX) /* The highest is the witness of blocks.db. */
+        /* The two highest are the witness of blocks.db and the list of inherited removals. */
+        if (!is_dir && number > 0 && number < UINT32_MAX - 1)
             check_add(c, in_file(FINDING_NOTE, name), "left over; it is not used");
     }
     uint32_t n = is_dir ? 0 : block_number(name, ".blk");

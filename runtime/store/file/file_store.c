@@ -104,7 +104,9 @@ static enum store_rc open_meta(struct file_store *fs, slice meta)
         fault = META_MISSING;
     switch (fault) {
     case META_GOOD:
-        fs->meta_key = m.key;
+        fs->meta_key = fs->inherited.former_key = m.key;
+        if (fs->encrypted && (!m.encrypted || m.foreign))
+            fs->inherited.former = m.encrypted ? FORMER_KEY : FORMER_PLAIN;
         if (m.json.len == 0 && meta.len > 0)
             rc = fs->encrypted ? write_meta_keyed(fs, meta) : write_meta_plain(fs, meta);
         else if (fs->encrypted && (!m.encrypted || m.foreign))
@@ -148,6 +150,8 @@ void fs_free_state(struct file_store *fs)
     buf_free(&fs->removals);
     seqset_free(&fs->summary_files);
     free(fs->lost.ranges);
+    removed_list_free(&fs->inherited.list);
+    removed_list_free(&fs->inherited.offered);
     free(fs->inventory.listed.items);
     seqset_free(&fs->repair.unbounded);
     seqmap_free(&fs->handed_up);
@@ -161,6 +165,7 @@ void fs_free_shell(struct file_store *fs)
     if (fs->key_bytes != NULL)
         sodium_memzero(fs->key_bytes, fs->keys.key.len + fs->keys.prev_key.len);
     crypt_forget(&fs->meta_key);
+    crypt_forget(&fs->inherited.former_key);
     free(fs->key_bytes);
     free(fs->dir);
     free(fs->msgs);
@@ -384,6 +389,8 @@ static enum store_rc open_all(struct file_store *fs, const struct file_store_opt
         rc = fs_replay(fs);
     if (rc == STORE_OK)
         rc = fs_recover(fs, o->now);
+    fs->inherited.former = FORMER_SAME;
+    crypt_forget(&fs->inherited.former_key);
     if (rc == STORE_OK)
         rc = convert_blocks(fs);
     if (rc == STORE_OK)

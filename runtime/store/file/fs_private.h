@@ -27,6 +27,7 @@
  *   save_meta.c      a new meta.inf beside the appends   span.c  the sequences that blocks span
  *   match_ends.c     the ends of a filter's matches   notes.c       state that is written with the messages
  *   inventory.c  inventory_check.c  loss_record.c     the durable list of blocks and losses (inventory.h)
+ *   inherited.c      removals that only the index.db of another server has recorded (inherited.h)
  *   summary_build.c  summary_file.c  summary_merge.c  summary_query.c   what sealed blocks hold (summaries.h)
  *
  * Order of writes, the whole argument. (1) Records reach a block file in the order of their operations,
@@ -50,6 +51,7 @@
 #include "base/sync_exemption.h"
 #include "base/table.h"
 #include "base/turn_work.h"
+#include "store/file/inherited.h"
 #include "store/file/repair_state.h"
 #include "store/files.h"
 #include "store/keyring.h"
@@ -398,6 +400,7 @@ struct file_store {
     uint64_t age_from;        /* every message below it is exempt from max_age */
     struct repair_state repair;
     struct inventory inventory;
+    struct inherited inherited;
 
     uint64_t backlog; /* bytes of records that are not durable yet */
     uint64_t written; /* mark */

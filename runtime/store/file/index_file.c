@@ -96,7 +96,7 @@ static enum store_rc plain_form(struct file_store *fs, struct byte_buf *out)
     if (fs->subjects != NULL)
         subject_index_match(fs->subjects, NULL, 0, put_subject, &p);
     put_blocks(fs, out, h.first_ts);
-    struct index_tail t = {.last_block = last_block(fs)->index};
+    struct index_tail t = {.last_block = last_block(fs)->index, .removals = inherited_claim(fs)};
     enum store_rc rc = last_sum(fs, t.last_sum);
     for (size_t i = 0; i < sizeof t.last_sum && counts_lost(fs); i++)
         t.last_sum[i] ^= 0xff; /* it does not fit the last block */
@@ -384,6 +384,20 @@ static const char *unwrap(struct file_store *fs, struct byte_buf *file, bool *ke
     return NULL;
 }
 
+/* A start that has changed the encryption rebuilds the state, but must not lose the file's removals. */
+static enum store_rc offer_former(struct file_store *fs, slice sealed)
+{
+    struct byte_buf plain = {0};
+    enum store_rc rc = STORE_OK;
+    if (fs->inherited.former == FORMER_PLAIN)
+        rc = inherited_offer(fs, sealed);
+    else if (fs->inherited.former == FORMER_KEY && crypt_open(&fs->inherited.former_key, sealed, &plain))
+        rc = inherited_offer(fs, buf_view(&plain));
+    rc = plain.failed ? STORE_NO_MEMORY : rc;
+    buf_free(&plain);
+    return rc;
+}
+
 /* Reads the size of the block's file. Returns 0 or -errno. */
 static int find_file(struct block *b)
 {
@@ -510,6 +524,7 @@ enum store_rc fs_read_index(struct file_store *fs, uint32_t highest, struct stor
     char path[DISK_PATH_MAX];
     bool keep = true;
     *fits = false;
+    removed_list_free(&fs->inherited.offered);
     files_path(path, fs->msgs, "index.db");
     enum store_rc rc = files_read(fs->host.disk, path, INDEX_FILE_MAX, &file);
     fs->index_on_disk = rc != STORE_NOT_FOUND;
@@ -527,8 +542,14 @@ enum store_rc fs_read_index(struct file_store *fs, uint32_t highest, struct stor
         enum index_fault f = parse(fs, buf_view(&file), prior, &t, &subjects);
         keep = false;
         fault = f != INDEX_GOOD ? fault_text(f) : compare(fs, &t, &subjects, highest, &keep);
+        if (f == INDEX_GOOD && (fault == NULL || keep) && inherited_wants(fs, t.removals))
+            rc = inherited_offer(fs, buf_view(&file));
+    } else if (keep) {
+        rc = offer_former(fs, buf_view(&file));
     }
     buf_free(&file);
+    if (rc != STORE_OK)
+        return rc;
     *fits = fault == NULL;
     if (*fits)
         return STORE_OK;

@@ -268,6 +268,7 @@ enum store_rc fs_maintain(struct store *s, int64_t now)
     uint64_t written = fs->written;
     fs_age_searches(fs, now);
     fs_probe_disk(fs);
+    inherited_maintain(fs);
     enum store_rc rc = fs_renew_suspects(fs);
     if (rc == STORE_OK)
         rc = enforce_again(fs);

@@ -520,6 +520,8 @@ enum store_rc fs_rebuild(struct file_store *fs, const struct block_numbers *n, b
     }
     buf_free(&rb.plain);
     if (rc == STORE_OK)
+        rc = inherited_apply(fs, rb.highest, &rb.tombs);
+    if (rc == STORE_OK)
         rc = fs_merge_summaries(fs, &rb.tombs, rb.removed_through);
     fs->last = rb.highest;
     fs->last_ts = rb.highest_ts == RECORD_TIME_NONE ? 0 : rb.highest_ts;

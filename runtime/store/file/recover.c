@@ -176,7 +176,10 @@ static enum store_rc tidy_folder(struct file_store *fs, const struct files_list 
         bool gone = false;
         for (size_t k = 0; k < sizeof stale / sizeof stale[0]; k++)
             gone |= fs_block_number(l->names[i], stale[k]) != 0;
-        gone &= strcmp(l->names[i], INVENTORY_WITNESS) != 0;
+        bool is_list = !l->is_dir[i] && strcmp(l->names[i], INHERITED_FILE) == 0;
+        if (is_list && fs->generation == 0)
+            rc = inherited_load(fs);
+        gone &= !is_list && strcmp(l->names[i], INVENTORY_WITNESS) != 0;
         if (gone && !l->is_dir[i] && files_path(path, fs->msgs, l->names[i]))
             disk_unlink(fs->host.disk, path); /* if it stays it is in nobody's way */
     }
@@ -326,8 +329,10 @@ static enum store_rc recover_once(struct file_store *fs, int64_t now, struct sto
         drop_orphan_keys(fs, &n);
         fs->repair.unverified = true;
         rc = fs_rebuild(fs, &n, use_summaries);
-    } else if (rc == STORE_OK)
+    } else if (rc == STORE_OK) {
+        inherited_accept(fs);
         rc = fs_add_unlisted(fs, &n);
+    }
     free(n.numbers);
     fs->partial = rc != STORE_OK;
     if (rc == STORE_OK)
@@ -336,6 +341,8 @@ static enum store_rc recover_once(struct file_store *fs, int64_t now, struct sto
         rc = check_last_block(fs);
     if (rc == STORE_OK)
         rc = restore_last(fs, prior);
+    if (rc == STORE_OK)
+        rc = inherited_settle(fs);
     if (rc == STORE_OK)
         rc = fs_recover_ttl(fs, fits);
     if (rc == STORE_OK)

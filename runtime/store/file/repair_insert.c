@@ -393,6 +393,19 @@ static enum store_rc enforce_limits(struct file_store *fs, const struct store_ms
     return rc == STORE_OK ? fs_enforce(fs) : rc;
 }
 
+/* A rebuild must not remove the messages again. */
+static enum store_rc disinherit(struct file_store *fs, const struct store_msg *msgs, size_t count)
+{
+    struct store_range *ranges = malloc((count + 1) * sizeof *ranges);
+    if (ranges == NULL)
+        return STORE_NO_MEMORY;
+    for (size_t i = 0; i < count; i++)
+        ranges[i] = (struct store_range){msgs[i].seq, msgs[i].seq};
+    enum store_rc rc = inherited_forget(fs, ranges, count);
+    free(ranges);
+    return rc;
+}
+
 enum store_rc store_repair_insert(struct store *s, const struct store_msg *msgs, size_t count,
                                   uint64_t *restored)
 {
@@ -414,6 +427,8 @@ enum store_rc store_repair_insert(struct store *s, const struct store_msg *msgs,
         else if (store_repair_lacks(s, m->seq))
             list[lacking++] = *m;
     }
+    if (rc == STORE_OK && fs->inherited.list.last > 0)
+        rc = disinherit(fs, list, lacking);
     if (rc == STORE_OK)
         rc = insert_all(fs, list, lacking, false, restored);
     if (rc == STORE_OK)
@@ -465,6 +480,8 @@ enum store_rc store_prepend(struct store *s, const struct store_msg *msgs, size_
         if (b->first <= fs->first || b->msgs == 0 || !b->tombs_known || b->tomb_max > 0)
             rc = forget_front(fs, b);
     }
+    if (rc == STORE_OK)
+        rc = inherited_forget(fs, &(struct store_range){1, fs->first - 1}, 1);
     uint64_t inserted = 0;
     return rc == STORE_OK ? insert_all(fs, msgs, count, true, &inserted) : rc;
 }

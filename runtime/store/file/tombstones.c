@@ -10,6 +10,8 @@
  * fs_record_removals writes one floor for all of them. Tombstones for a subject's limit wait in the same way
  * while the disk is full.
  *
+ * The Go server does not keep that invariant. inherited.h covers the records that it has left.
+ *
  * A tombstone is needed as long as an older file holds the record that it removes. */
 #include "store/file/fs_private.h"
 

@@ -287,6 +287,8 @@ enum store_rc fs_truncate(struct store *s, uint64_t last, int64_t now, size_t bu
         rc = files_rc(disk_sync_dir(fs->host.disk, fs->msgs));
     if (rc == STORE_OK)
         rc = fs_drop_index_now(fs);
+    if (rc == STORE_OK)
+        rc = inherited_forget(fs, &(struct store_range){last + 1, UINT64_MAX}, 1);
     if (rc != STORE_OK)
         return rc;
     if (last == 0)

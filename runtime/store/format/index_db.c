@@ -2,6 +2,7 @@
 
 #define MAGIC   11
 #define VERSION 4
+#define TRAILER 'R'
 
 void index_put_head(struct byte_buf *b, const struct index_head *h)
 {
@@ -49,6 +50,10 @@ void index_put_tail(struct byte_buf *b, const struct index_tail *t)
 {
     buf_uv(b, t->last_block);
     buf_bytes(b, t->last_sum, sizeof t->last_sum);
+    if (t->removals != INDEX_REMOVALS_UNKNOWN) {
+        buf_u8(b, TRAILER);
+        buf_u8(b, (uint8_t)t->removals);
+    }
 }
 
 static enum index_fault result(const struct index_reader *r)
@@ -127,5 +132,7 @@ enum index_fault index_get_tail(struct index_reader *r, struct index_tail *t)
     if (r->in.bad)
         return INDEX_SHORT;
     memcpy(t->last_sum, sum.ptr, STORE_SUM_SIZE);
+    uint8_t claim = reader_left(&r->in) >= 2 && take_u8(&r->in) == TRAILER ? take_u8(&r->in) : 0;
+    t->removals = claim <= INDEX_REMOVALS_LISTED ? (enum index_removals)claim : INDEX_REMOVALS_UNKNOWN;
     return INDEX_GOOD;
 }

@@ -48,9 +48,18 @@ struct index_block {
     struct seqset deleted;
 };
 
+/* What else records the removals that the file knows (file/inherited.h). Other servers write no such claim,
+ * and ignore it. */
+enum index_removals {
+    INDEX_REMOVALS_UNKNOWN,
+    INDEX_REMOVALS_RECORDED, /* the blocks */
+    INDEX_REMOVALS_LISTED,   /* the blocks and the list of inherited removals */
+};
+
 struct index_tail {
     uint64_t last_block;
     uint8_t last_sum[STORE_SUM_SIZE];
+    enum index_removals removals;
 };
 
 /* Writing. */

@@ -5,6 +5,8 @@
 #include "go_server.h"
 #include "store/consumer_store.h"
 
+#include <sys/mman.h>
+
 struct stream_case {
     const char *name;
     const char *subjects; /* JSON array without brackets */
@@ -285,15 +287,17 @@ static void check_no_complaint(const struct go_server *g)
 
 /* ---- rounds ---- */
 
-/* midge's turn: in a process of its own when it is to be killed. */
+/* midge's turn: in a process of its own when it is to be killed. Its last state goes into shared memory. */
 static void midge_turn(struct fixture *f, const struct stream_case *c, const struct security *sec,
-                       size_t steps, bool killed, bool no_index)
+                       size_t steps, bool killed, bool no_index, struct store_state *left)
 {
     if (killed) {
         pid_t pid = fork();
         if (pid == 0) {
             unsigned before = CU_get_number_of_failures();
-            work_here(open_stream(f, c, sec), c, steps);
+            struct store *s = open_stream(f, c, sec);
+            work_here(s, c, steps);
+            store_state(s, left);
             _exit(CU_get_number_of_failures() > before);
         }
         int status;
@@ -304,6 +308,7 @@ static void midge_turn(struct fixture *f, const struct stream_case *c, const str
     } else {
         struct store *s = open_stream(f, c, sec);
         work_here(s, c, steps);
+        store_state(s, left);
         CU_ASSERT_EQUAL(store_close(s, now_ns()), STORE_OK);
     }
     if (no_index)
@@ -318,14 +323,55 @@ static void compare_all(struct fixture *f, const struct security *sec, struct to
         struct store *s = open_stream(f, &streams[i], sec);
         compare(s, &told[i]);
         CU_ASSERT_EQUAL(store_close(s, now_ns()), STORE_OK);
-        forget(&told[i]);
         if (CU_get_number_of_failures() > before)
             printf("stream %s differs\n", streams[i].name);
     }
 }
 
-/* What a fresh Go server makes of a copy of the folder. Removals by limits leave no trace in the files, so
- * after a kill that, not what was before it, is what both must agree on. */
+static void forget_all(struct told *told)
+{
+    for (size_t i = 0; i < STREAMS; i++)
+        forget(&told[i]);
+}
+
+/* The Go server's rebuild knows only the blocks, and from those alone midge must get the same. */
+static void compare_blocks(const struct fixture *f, const struct security *sec, struct told *told)
+{
+    struct fixture copy;
+    fixture_start(&copy, f->dir);
+    fixture_shell("cd '%s/jetstream/$G/streams' && rm -f */msgs/index.db */msgs/%s", copy.dir,
+                  "4294967294.idx");
+    compare_all(&copy, sec, told);
+    fixture_stop(&copy);
+}
+
+static bool is_told(const struct told *t, uint64_t seq)
+{
+    return seq >= t->first && seq - t->first < t->count &&
+           json_get(t->msgs[seq - t->first], "message") != NULL;
+}
+
+/* midge knows more removals than that rebuild. It has none but the `rebuilt` messages, and either exactly the
+ * state that it has `left`, or all messages that the Go server `had` before its kill. */
+static void compare_bounds(struct fixture *f, const struct security *sec, const struct told *rebuilt,
+                           const struct store_state *left, const struct told *had)
+{
+    for (size_t i = 0; i < STREAMS; i++) {
+        struct store *s = open_stream(f, &streams[i], sec);
+        struct store_state st = fixture_state(s);
+        struct store_msg m;
+        CU_ASSERT_EQUAL(st.last, json_u64(json_get(json_get(rebuilt[i].info, "state"), "last_seq")));
+        for (uint64_t seq = 1; seq <= st.last; seq++)
+            CU_ASSERT(store_load(s, seq, &m) == STORE_OK ? is_told(&rebuilt[i], seq)
+                                                         : had == NULL || !is_told(&had[i], seq));
+        CU_ASSERT(left == NULL ||
+                  (st.msgs == left[i].msgs && st.bytes == left[i].bytes && st.first == left[i].first));
+        CU_ASSERT_EQUAL(store_close(s, now_ns()), STORE_OK);
+    }
+}
+
+/* What a fresh Go server makes of a copy of the folder. Its removals by limits leave no trace in the blocks,
+ * so after a kill it can have more than before. */
 static void ask_of_copy(const struct fixture *f, const struct security *sec, struct told *told, bool complain)
 {
     struct fixture copy;
@@ -343,16 +389,24 @@ static void ask_of_copy(const struct fixture *f, const struct security *sec, str
 static void play(const struct security *sec, unsigned rounds, size_t steps)
 {
     struct fixture f;
+    struct store_state *left =
+        mmap(NULL, STREAMS * sizeof *left, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    CU_ASSERT_FATAL(left != MAP_FAILED);
     fixture_start(&f, NULL);
     for (unsigned round = 0; round < rounds; round++) {
-        struct told told[STREAMS];
+        struct told told[STREAMS], rebuilt[STREAMS];
         struct go_server g;
         bool midge_killed = round % 3 == 1, go_killed = round % 3 == 2, no_index = round % 4 == 2;
         unsigned before = CU_get_number_of_failures();
         for (size_t i = 0; i < STREAMS; i++)
-            midge_turn(&f, &streams[i], sec, steps, midge_killed, no_index);
+            midge_turn(&f, &streams[i], sec, steps, midge_killed, no_index, &left[i]);
         ask_of_copy(&f, sec, told, midge_killed || no_index);
-        compare_all(&f, sec, told);
+        if (midge_killed || no_index)
+            compare_blocks(&f, sec, told);
+        else
+            compare_all(&f, sec, told);
+        compare_bounds(&f, sec, told, left, NULL);
+        forget_all(told);
 
         go_start(&g, f.dir, sec->config, "", "");
         for (size_t i = 0; i < STREAMS; i++) {
@@ -361,17 +415,21 @@ static void play(const struct security *sec, unsigned rounds, size_t steps)
         }
         go_stop(&g, go_killed ? SIGKILL : SIGTERM);
         if (go_killed) {
-            for (size_t i = 0; i < STREAMS; i++)
-                forget(&told[i]);
-            ask_of_copy(&f, sec, told, true);
+            ask_of_copy(&f, sec, rebuilt, true);
+            compare_blocks(&f, sec, rebuilt);
+            compare_bounds(&f, sec, rebuilt, NULL, told);
+            forget_all(rebuilt);
+        } else {
+            compare_all(&f, sec, told);
         }
-        compare_all(&f, sec, told);
+        forget_all(told);
         if (CU_get_number_of_failures() > before) {
             printf("security %s, round %u\n%s", sec->label, round, f.log);
             break;
         }
     }
     fixture_stop(&f);
+    munmap(left, STREAMS * sizeof *left);
 }
 
 /* What midge wrote, read by the Go server, against what midge itself reads. */
@@ -381,7 +439,7 @@ static void written_here(const struct security *sec)
     struct go_server g;
     fixture_start(&f, NULL);
     for (size_t i = 0; i < STREAMS; i++)
-        midge_turn(&f, &streams[i], sec, 600, false, false);
+        midge_turn(&f, &streams[i], sec, 600, false, false, &(struct store_state){0});
     go_start(&g, f.dir, sec->config, "", "");
     check_no_complaint(&g);
     struct told told[STREAMS];
@@ -389,6 +447,7 @@ static void written_here(const struct security *sec)
         told[i] = ask(&g, streams[i].name);
     go_stop(&g, SIGKILL);
     compare_all(&f, sec, told);
+    forget_all(told);
     fixture_stop(&f);
 }
 
@@ -495,7 +554,7 @@ static void test_conversions(void)
     fixture_start(&f, NULL);
     for (size_t i = 0; i < sizeof securities / sizeof securities[0]; i++) {
         for (size_t k = 0; k < STREAMS; k++)
-            midge_turn(&f, &streams[k], &securities[i], 100, false, false);
+            midge_turn(&f, &streams[k], &securities[i], 100, false, false, &(struct store_state){0});
         struct consumer_store *c = open_consumer(&f, &securities[i]);
         struct consumer_delivery d = {i + 1, i + 1, 1, now_ns()};
         CU_ASSERT_EQUAL(consumer_state_check(consumer_store_state(c), consumer_store_state(c), true, NULL, 0),
