@@ -51,7 +51,7 @@ def private_names(text: str) -> set[str]:
             names |= {token} - {"enum"}
         elif after == "{" and before in ("struct", "union"):
             names.add(token)
-        elif in_static and after in ("(", "[", "=", ";"):
+        elif in_static and after in ("(", "[", "=", ";") and token != "__attribute__":
             names.add(token)
             in_static = False
     return names
