@@ -301,9 +301,13 @@ static void run_account_restore(void)
     account_order_restore(all);
     for (const struct account_stream *s; (s = account_order_next(all)) != NULL;) {
         struct arena *outer = cli_scope_begin();
-        restored += s->info.len == 0;
+        /* A broker has created this stream at its start, and the backup has nothing to add. */
+        bool is_ready = s->info.len > 0 && slice_starts(slice_str(s->name), SLICE_LIT("$MQTT_")) &&
+                        s->backup.last_seq == 0;
+        restored += s->info.len == 0 || is_ready;
         print_step(++step, all, s,
-                   s->info.len > 0
+                   is_ready ? SLICE_LIT("0 messages")
+                   : s->info.len > 0
                        ? cli_format("was restored already, and has %lld messages",
                                     (long long)json_get_int(s->info, "state.messages"))
                        : cli_format("%lld messages", (long long)backup_restore(&s->backup, s->config, true)));

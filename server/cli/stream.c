@@ -172,10 +172,12 @@ static slice with_flags(slice config)
 
 static void print_origin(const char *label, slice origin)
 {
-    slice error = json_get_text(origin, "error.description");
+    slice error = json_get_text(origin, "error.description"), api = json_get_text(origin, "external.api");
+    slice problem = error.len > 0 ? error : json_get_text(origin, "midge_problem");
     output_field(label,
-                 cli_format("%.*s, lag %lld%s%.*s", CLI_S(json_get_text(origin, "name")),
-                            (long long)json_get_int(origin, "lag"), error.len > 0 ? ", " : "", CLI_S(error)));
+                 cli_format("%.*s%s%.*s, lag %lld%s%.*s", CLI_S(json_get_text(origin, "name")),
+                            api.len > 0 ? " at " : "", CLI_S(api), (long long)json_get_int(origin, "lag"),
+                            problem.len > 0 ? ", " : "", CLI_S(problem)));
 }
 
 static void print_tier(slice tier)

@@ -377,6 +377,22 @@ def test_refusal_before_unreachable_server(p):
     assert "Authorization Violation" in p.run("pub", "a", "b", "-s", urls, code=UNREACHABLE)
 
 
+def test_info_shows_why_a_copy_has_stopped(p):
+    p.serve("jetstream { store_dir: js }")
+    p.run("stream", "add", "FAR", "--mirror", "S@elsewhere")
+    assert re.search(r"Mirror of: +S at \$JS\.elsewhere\.API, lag 0", p.run("stream", "info", "FAR"))
+    if p.program != MIDGE:
+        return
+    p.run("stream", "add", "S")
+    p.run("pub", "-J", "S", "x", "--count", 2)
+    p.run("stream", "add", "FULL", "--source", "S", "--max-msgs", 1, "--discard", "new")
+    deadline = time.monotonic() + 60
+    while "midge_problem" not in (source := p.json("stream", "info", "FULL")["sources"][0]):
+        assert time.monotonic() < deadline
+        time.sleep(0.1)
+    assert source["midge_problem"] in p.run("stream", "info", "FULL")
+
+
 def test_mirrored_bucket(p):
     p.serve("jetstream { store_dir: js }")
     p.run("kv", "add", "b")
@@ -469,6 +485,15 @@ def test_an_edited_backup_is_restored(p):
         assert "another backup" in p.run("stream", "restore", "b", code=REFUSED)
         (p.dir / "b/stream.tar.s2").write_bytes(plain_archive(state, 3))
         assert "3 messages" in p.run("stream", "restore", "b")
+
+
+def test_a_restore_counts_the_empty_streams_of_mqtt(p):
+    p.serve("jetstream { store_dir: js }")
+    p.run("stream", "add", "$MQTT_out", "--subjects", "out")
+    p.run("account", "backup", "b")
+    p.run("stream", "rm", "$MQTT_out", "-f")
+    p.run("stream", "add", "$MQTT_out", "--subjects", "out")
+    assert "$MQTT_out: 0 messages\nRestored 1 streams" in p.run("account", "restore", "b")
 
 
 def test_a_restore_replaces_the_unused_streams_of_mqtt(p):
