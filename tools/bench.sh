@@ -12,8 +12,8 @@
 # `bench.sh slow-disk` runs tests/bench/slow_disk.py: four loads with an fsync of 4 ms.
 # `bench.sh service` runs tests/bench/service.py: the same jobs on both servers, on bad links and through outages.
 # `bench.sh instructions` runs tests/bench/instructions.py, which counts instructions with valgrind.
-# `bench.sh page` runs `speed` and `slow-disk`, and the loads of a fleet, of ordering by key and of the tier. These three measure an optimized build.
-# `bench.sh chart` measures nothing: it redraws docs/performance.svg from the table in docs/performance.md.
+# `bench.sh page` measures all of docs/performance.md, and writes build/bench/page.md. It, `speed` and `slow-disk` measure an optimized build.
+# `bench.sh chart` measures nothing: it redraws docs/performance.svg from the tables in docs/performance.md.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 rounds=${ROUNDS:-5} seconds=${SECONDS_EACH:-2}
@@ -47,7 +47,7 @@ if [ "${1:-}" = instructions ]; then
 fi
 if [[ ${1:-} =~ ^(page|speed|slow-disk)$ ]]; then
     [ -n "${MIDGE:-}" ] || { ./build.sh build optimized programs tier-libnats && midge=$PWD/build/optimized/midge; }
-    ./build.sh build release {nats,js,cluster,fabric,mqtt,limit,keys,libnats}-load
+    ./build.sh build release {nats,js,cluster,fabric,mqtt,limit,keys,libnats}-load rolling-libnats
     [ -x "$go" ] || tests/prepare.sh
     tests/certs.sh build/certs
     export MIDGE=$midge BASELINE=$baseline
@@ -56,12 +56,21 @@ if [[ ${1:-} =~ ^(page|speed|slow-disk)$ ]]; then
     tools/deps.sh test bench
     tests/prepare.sh
     mkdir -p "$out"
+    NODE_PATH=$PWD/build/npm/node_modules SERVER_UNDER_TEST=$(realpath "$midge")
+    export NODE_PATH SERVER_UNDER_TEST
     {
-        tools/bench_speed.py
+        tools/bench_page.py
         tests/bench/slow_disk.py --midge "$midge" --go "$go"
         tests/bench/mqtt_fleet.py "$(PATH=$PATH:/usr/sbin command -v mosquitto)" "$midge"
         build/release/bench/keys-load --server "$midge" --go "$go" rate stuck
-        SERVER_UNDER_TEST=$(realpath "$midge") NODE_PATH=$PWD/build/npm/node_modules LOOPS=2 node tests/tier/bench.mjs 512
+        LOOPS=2 node tests/tier/bench.mjs 512
+        node tests/bench/oidc_logins.mjs
+        for program in "$midge" "$go"; do
+            echo "$program"
+            SERVER_UNDER_TEST=$(realpath "$program")
+            node tests/bench/edge.mjs
+            node tests/bench/rolling.mjs 4
+        done
     } | tee "$out/page.md"
     exit
 fi

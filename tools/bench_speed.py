@@ -4,8 +4,8 @@
 `./build.sh bench speed` builds the load generators and calls this. The name `aims` stands for the loads that have an
 aim, and those of libnats. The servers take turns in each round, and the median of the rounds counts. Redis plays the
 durable loads and mosquitto those of MQTT, if they are installed. Environment: ROUNDS (5), SECONDS_EACH (2), LOOPS,
-MIDGE, NATS_SERVER, and BASELINE for an earlier midge. Prints the first tables of docs/performance.md, and writes them
-to build/bench/speed.md. The bare servers without TLS run for half as long, which shortens the whole run.
+MIDGE, NATS_SERVER, and BASELINE for an earlier midge. Prints its tables, and writes them to build/bench/speed.md.
+The bare servers without TLS run for half as long, which shortens the whole run.
 """
 import collections
 import os
@@ -101,6 +101,7 @@ SCALING = ("pairs-8", "queue-2x8", "fanout-1000")  # loads that midge also plays
 LOOP_COUNTS = {"1 loop": "1", "2 loops": "2"}
 
 Results = dict[tuple[str, str, str], list[float]]  # by server, load and metric
+Run = tuple[str, str, str, str]  # server, program, generator and load
 
 
 def output(generator: str, *arguments: str) -> list[str]:
@@ -108,9 +109,13 @@ def output(generator: str, *arguments: str) -> list[str]:
     return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout.splitlines()
 
 
-def plan(rows: list[Row]) -> list[tuple[str, str, str, str]]:
-    """Lists each run once, as server, program, generator and load."""
-    midge = os.environ.get("MIDGE", "build/release/midge")
+def midge_program() -> str:
+    return os.environ.get("MIDGE", "build/release/midge")
+
+
+def plan(rows: list[Row]) -> list[Run]:
+    """Lists each run once."""
+    midge = midge_program()
     midges = {"midge": midge, "baseline": os.environ.get("BASELINE")}
     yardsticks = {"limit": "bare", "other": shutil.which("redis-server")}
     mosquitto = shutil.which("mosquitto") or shutil.which("mosquitto", path="/usr/sbin")
@@ -130,9 +135,8 @@ def plan(rows: list[Row]) -> list[tuple[str, str, str, str]]:
     return list(dict.fromkeys(runs))
 
 
-def measure(rows: list[Row], rounds: int) -> Results:
+def measure(runs: list[Run], rounds: int) -> Results:
     results: Results = collections.defaultdict(list)
-    runs = plan(rows)
     seconds = os.environ.get("SECONDS_EACH", "2")
     for number in range(rounds):
         print(f"bench: round {number + 1} of {rounds}", file=sys.stderr)
@@ -220,7 +224,7 @@ def main(names: list[str]) -> None:
     rounds = int(os.environ.get("ROUNDS", "5"))
     text = (f"Medians of {rounds} rounds of {os.environ.get('SECONDS_EACH', '2')} s. "
             f"The load average before the run was {os.getloadavg()[0]:.1f}.\n\n")
-    text += tables(measure(rows, rounds), rows)
+    text += tables(measure(plan(rows), rounds), rows)
     pathlib.Path("build/bench").mkdir(exist_ok=True)
     pathlib.Path("build/bench/speed.md").write_text(text)
     print(text, end="")

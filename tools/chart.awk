@@ -1,20 +1,21 @@
-# chart.awk: draws the "midge / Go" column of a Markdown table as SVG bars, on a logarithmic scale.
+# chart.awk: draws the "midge / Go" column of Markdown tables as SVG bars, on a logarithmic scale.
 #
-# Reads the first table that has such a column. If the table also has a "metric" column, only the rows of rates are
-# drawn. A cell such as "4.2 to 4.8" is drawn at its first number and labelled with its whole text.
+# Reads every table that has such a column. If there are several, the first heading of each stands above its bars. If a
+# table also has a "metric" column, only the rows of rates are drawn. A cell such as "4.2 to 4.8" is drawn at its first
+# number and labelled with its whole text.
 function trim(s) { gsub(/^[ `]+|[ `]+$/, "", s); return s }
 function xml(s) { gsub(/&/, "\\&amp;", s); gsub(/</, "\\&lt;", s); return s }
 function x(r) { return left + int((log(r) / log(2) - low) * width / (high - low) + 0.5) }
 
 BEGIN { FS = "|"; low = -1; high = 1; width = 440 }
-!/^\|/ { if (column) done = 1; next }
-done { next }
+!/^\|/ { column = 0; next }
 !column {
     metric = 0
     for (i = 2; i < NF; i++) {
         if (trim($i) == "midge / Go") column = i
         if (trim($i) == "metric") metric = i
     }
+    if (column) { name[++n] = trim($2); is_heading[n] = 1; tables++ }
     next
 }
 $column + 0 > 0 && (!metric || trim($metric) == "rate") {
@@ -24,7 +25,7 @@ $column + 0 > 0 && (!metric || trim($metric) == "rate") {
     while (2 ^ high < ratio[n]) high++
 }
 END {
-    left = 20 + 7 * longest; height = 70 + n * 26
+    left = 20 + 7 * longest; first = tables > 1 ? 1 : 2; height = 70 + (n - first + 1) * 26
     printf "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"%d\" height=\"%d\"", left + width + 80, height
     print " font-family=\"sans-serif\" font-size=\"13\">"
     print "<rect width=\"100%\" height=\"100%\" fill=\"white\"/>"
@@ -35,8 +36,12 @@ END {
         printf "<text x=\"%d\" y=\"%d\" text-anchor=\"middle\" fill=\"#666\">%s</text>\n", at, height - 10,
             (p < 0 ? "1/" 2 ^ -p : 2 ^ p)
     }
-    for (i = 1; i <= n; i++) {
-        y = 38 + (i - 1) * 26; faster = ratio[i] >= 1
+    for (i = first; i <= n; i++) {
+        y = 38 + (i - first) * 26; faster = ratio[i] >= 1
+        if (is_heading[i]) {
+            printf "<text x=\"10\" y=\"%d\" font-weight=\"bold\">%s</text>\n", y + 16, xml(name[i])
+            continue
+        }
         from = x(faster ? 1 : ratio[i]); to = x(faster ? ratio[i] : 1)
         printf "<text x=\"%d\" y=\"%d\" text-anchor=\"end\">%s</text>", left - 10, y + 14, xml(name[i])
         printf "<rect x=\"%d\" y=\"%d\" width=\"%d\" height=\"18\" fill=\"%s\"/>", from, y, to - from + 1,
