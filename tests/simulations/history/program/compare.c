@@ -10,7 +10,7 @@ static const char *const uncompared[] = {
     /* The subject's streams have other replicas, placements and compression on purpose. */
     "*/cluster", "*/alternates", "*/config/num_replicas", "*/config/placement", "*/config/compression",
     /* Times, and sizes that include the text of a time. ledger.c checks that a timestamp never changes. */
-    "*/ts", "*/created", "*_ts", "*/last_active", "*/pause_remaining", "*/opt_start_time", "*Time*", "*/state/bytes",
+    "*/ts", "*/created", "*/midge_started", "*_ts", "*/last_active", "*/pause_remaining", "*/opt_start_time", "*Time*", "*/state/bytes",
     "*/Nats-Pending-Bytes", "*Nats-Schedule-Next",
     /* Random identifiers. */
     "*/Nats-Pin-Id", "*/_nats.*",
