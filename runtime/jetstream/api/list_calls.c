@@ -87,7 +87,7 @@ static struct codec_json_writer begin_page(const struct js_call *call, struct co
     return w;
 }
 
-/* What can not run here is told apart: its name, and why. */
+/* Collects the streams or consumers that cannot run, for the members `missing` and `offline` of a reply. */
 struct absent {
     struct codec_out missing, offline;
     struct codec_json_writer names, reasons;

@@ -323,7 +323,7 @@ static void evict(struct converging *g, const struct asset_group *group, const s
         again(g, g->absent && report_absence(g) ? RETRY : LATER);
         return;
     }
-    /* A group that is only electing a leader loses nothing that a quorum had stored. */
+    /* A new replica knows no leader at first, also while the remaining replicas are a quorum. */
     if (!keeps_quorum_without(&g->view, g->peer_count))
         log_limited_key(
             n->options.log, LOG_WRN, group->name,
