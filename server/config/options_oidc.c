@@ -5,6 +5,7 @@
 #include "server/oidc/fetch.h"
 
 #include <inttypes.h>
+#include <strings.h>
 
 #define CLIENT_TYPES                                                                             \
     (ACCOUNT_CONN_STANDARD | ACCOUNT_CONN_WEBSOCKET | ACCOUNT_CONN_MQTT | ACCOUNT_CONN_MQTT_WS | \
@@ -50,6 +51,20 @@ static void refuse_repeats(struct opt_reader *r, const struct cfg_value *v)
     }
 }
 
+/* The keys of a rule and its permissions may have any case, unlike the names of claims. */
+static void refuse_respellings(struct opt_reader *r, const struct cfg_value *v)
+{
+    for (const struct cfg_entry *e = v->type == CFG_MAP ? v->map->first : NULL; e != NULL; e = e->next) {
+        const struct cfg_entry *earlier = v->map->first;
+        while (earlier->key.len != e->key.len ||
+               strncasecmp((const char *)slice_ptr(earlier->key), (const char *)slice_ptr(e->key),
+                           e->key.len) != 0)
+            earlier = earlier->next;
+        if (earlier != e)
+            opt_error(r, e->value, "oidc: %.*s is given twice in one block", OPT_S(e->key));
+    }
+}
+
 static bool is_block(struct opt_reader *r, const char *what, const struct cfg_value *v)
 {
     refuse_repeats(r, v);
@@ -91,9 +106,12 @@ static bool set_account(struct opt_reader *r, void *into, const struct cfg_entry
 static bool set_permissions(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     refuse_repeats(r, e->value);
+    refuse_respellings(r, e->value);
     for (const struct cfg_entry *side = e->value->type == CFG_MAP ? e->value->map->first : NULL; side != NULL;
-         side = side->next)
+         side = side->next) {
         refuse_repeats(r, side->value);
+        refuse_respellings(r, side->value);
+    }
     ((struct oidc_rule *)into)->user.permissions = opt_read_permissions(r, e->value);
     return true;
 }
@@ -146,6 +164,7 @@ static bool set_rules(struct opt_reader *r, void *into, const struct cfg_entry *
     issuer->rule_count = issuer->rules == NULL ? 0 : list->count;
     for (size_t i = 0; i < issuer->rule_count; i++) {
         issuer->rules[i].user.connection_types = CLIENT_TYPES;
+        refuse_respellings(r, list->items[i]);
         if (is_block(r, "a rule", list->items[i]))
             opt_read_block(r, &rule_block, &issuer->rules[i], list->items[i]->map, NULL);
     }

@@ -605,6 +605,8 @@ const tests = {
             [oidc('{account: APP, match { groups: [] }}'), /is empty/],
             [oidc('{account: APP, match { groups: staff, groups: oncall }}'), /groups is given twice/],
             [oidc('{account: APP, match { groups: staff }, match { team: a }}'), /match is given twice/],
+            [oidc('{account: APP, Match { groups: staff }, match { team: a }}'), /match is given twice/],
+            [subjects('publish { Deny: a, deny: b }'), /deny is given twice/],
             [subjects('publish { deny: a, deny: b }'), /deny is given twice/],
             [oidc('{account: APP, connection_types: LEAFNODE}'), /no leaf nodes/],
             [oidc('{account: APP, connection_types: []}'), /needs a connection type/],
