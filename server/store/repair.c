@@ -1,4 +1,7 @@
-/* repair: what is sound goes into a fresh directory; the damaged one stays as it is. */
+/* midge store repair: copies what is intact to a new directory, and leaves the damaged one unchanged.
+ *
+ * The copy is written to NEW_DIR/jetstream.unfinished. Until it is complete, NEW_DIR/jetstream is a regular
+ * file, so that no server starts on a part of the copy, or starts empty. */
 #include "server/store/tool.h"
 #include "base/terminal_text.h"
 #include "store/notes.h"
@@ -17,12 +20,14 @@
 #include <stdlib.h>
 #include <time.h>
 
-#define TREE_DEPTH_MAX 12
+#define TREE_DEPTH_MAX  12
+#define UNFINISHED_ROOT "jetstream.unfinished"
 
 struct salvage_run {
     struct tool *tool;
     struct tree *tree;
-    struct disk *disk; /* the real one */
+    struct disk *disk;        /* the real one */
+    char root[DISK_PATH_MAX]; /* of the copy, while it is written */
     struct dir_lock source, target;
     struct storage *storage;
     struct store_host host;
@@ -132,6 +137,14 @@ static bool open_anyhow(struct salvage_run *r, const struct tree_stream *s, stru
 
 /* ---- copying ---- */
 
+/* Takes the result of a write to the copy, and returns it. A failure of the disk ends the repair, because the
+ * copy would lack data that the original has intact. */
+static enum store_rc note_write(struct salvage_run *r, enum store_rc rc)
+{
+    r->tool->write_failed |= files_trouble(rc) || rc == STORE_WRITE_FAILED;
+    return rc;
+}
+
 static enum store_rc copy_message(struct store *to, const struct store_msg *m, uint64_t *next)
 {
     uint64_t seq;
@@ -193,9 +206,9 @@ static enum store_rc copy_messages(struct salvage_run *r, struct opened *o, stru
     return rc;
 }
 
-static bool target_dir(const struct tool *t, const struct tree_stream *s, char out[DISK_PATH_MAX])
+static bool target_dir(const struct salvage_run *r, const struct tree_stream *s, char out[DISK_PATH_MAX])
 {
-    int n = snprintf(out, DISK_PATH_MAX, "%s/jetstream/%s/streams/%s", t->out_dir, s->account, s->name);
+    int n = snprintf(out, DISK_PATH_MAX, "%s/%s/streams/%s", r->root, s->account, s->name);
     return n > 0 && n < DISK_PATH_MAX;
 }
 
@@ -232,7 +245,7 @@ static void copy_consumers(struct salvage_run *r, struct opened *o, const char *
     if (!listed)
         tool_damage(r->tool, o->where, "its consumer directory cannot be read");
     for (size_t i = 0; listed && i < count; i++) {
-        enum store_rc rc = list[i].good ? copy_consumer(r, o, dir, &list[i]) : STORE_CORRUPT;
+        enum store_rc rc = list[i].good ? note_write(r, copy_consumer(r, o, dir, &list[i])) : STORE_CORRUPT;
         snprintf(text, sizeof text, "consumer %s is not salvaged: %s", list[i].name,
                  list[i].good ? store_rc_text(rc) : list[i].why);
         if (rc != STORE_OK)
@@ -252,9 +265,9 @@ static enum store_rc copy_file(struct salvage_run *r, const char *from_dir, cons
     enum store_rc rc = files_read(r->tree->disk, from, 1u << 30, &file);
     bool absent = rc == STORE_NOT_FOUND;
     if (rc == STORE_OK)
-        rc = files_make_dirs(r->disk, to_dir, true);
+        rc = note_write(r, files_make_dirs(r->disk, to_dir, true));
     if (rc == STORE_OK)
-        rc = files_write(r->disk, to, buf_view(&file), to_dir);
+        rc = note_write(r, files_write(r->disk, to, buf_view(&file), to_dir));
     buf_free(&file);
     return absent ? STORE_OK : rc;
 }
@@ -352,10 +365,10 @@ static void repair_stream(struct salvage_run *r, const struct tree_stream *s)
         opened_close(&o);
         good = open_anyhow(r, s, &o, &lines);
     }
-    enum store_rc rc = good && target_dir(r->tool, s, dir) ? copy_stream(r, &o, dir) : STORE_INVALID;
+    enum store_rc rc = good && target_dir(r, s, dir) ? copy_stream(r, &o, dir) : STORE_INVALID;
     if (rc == STORE_OK && o.config.num_replicas > 1)
         rc = leave_unverified(r, dir);
-    if (rc == STORE_OK) {
+    if (note_write(r, rc) == STORE_OK) {
         r->streams++;
         tell_lost(r, &o);
         copy_consumers(r, &o, dir);
@@ -394,16 +407,23 @@ static bool start_target(struct salvage_run *r, const char *out_dir)
     char root[DISK_PATH_MAX];
     struct disk_stat st;
     r->disk = disk_posix();
-    if (!files_path(root, out_dir, "jetstream"))
+    if (!files_path(root, out_dir, "jetstream") || !files_path(r->root, out_dir, UNFINISHED_ROOT))
+        return check(-ENAMETOOLONG, out_dir);
+    if (disk_stat(r->disk, r->root, &st) == 0) {
+        terminal_printf(stderr, "midge-store: %s: it has an unfinished repair; delete that first\n", out_dir);
         return false;
+    }
     if (disk_stat(r->disk, root, &st) == 0) {
         terminal_printf(stderr, "midge-store: %s: there is a store already\n", out_dir);
         return false;
     }
-    struct storage_options so = {.disk = r->disk, .dir = root};
-    int rc = files_errno(files_make_dirs(r->disk, root, true));
+    struct storage_options so = {.disk = r->disk, .dir = r->root};
+    int rc = files_errno(files_make_dirs(r->disk, r->root, true));
     if (rc == 0)
-        rc = dir_lock_take(&r->target, r->disk, root);
+        rc = dir_lock_take(&r->target, r->disk, r->root);
+    if (rc == 0)
+        rc = files_errno(
+            files_write(r->disk, root, SLICE_LIT("`midge store repair` has not finished.\n"), out_dir));
     if (rc == 0)
         rc = storage_open(&so, &r->storage);
     if (!check(rc, out_dir))
@@ -415,20 +435,31 @@ static bool start_target(struct salvage_run *r, const char *out_dir)
     return r->host.port != NULL && r->host.cache != NULL;
 }
 
-/* Until it has its Raft groups, a member's store would pass for a single server's, and the member would offer
- * the cluster what was deleted while it was down. So the owner is recorded first, with what awaits adoption.
- */
+/* Gives the complete copy its final name. Each of its files has been synced by its writer. */
+static bool finish_target(const struct salvage_run *r, const char *out_dir)
+{
+    char root[DISK_PATH_MAX];
+    int rc = files_path(root, out_dir, "jetstream") ? disk_unlink(r->disk, root) : -ENAMETOOLONG;
+    if (rc == 0)
+        rc = disk_rename(r->disk, r->root, root);
+    if (rc == 0)
+        rc = disk_sync_dir(r->disk, out_dir);
+    return check(rc, out_dir);
+}
+
+/* Without its Raft groups, a member's store would pass for a single server's, and the member would offer the
+ * cluster what was deleted while it was down. So the copy records its owner, and what awaits adoption. */
 static bool copy_owner(struct salvage_run *r)
 {
     const struct tool *t = r->tool;
-    char from[DISK_PATH_MAX], to[DISK_PATH_MAX], err[OWNER_ERROR_MAX];
+    char from[DISK_PATH_MAX], err[OWNER_ERROR_MAX];
     const struct store_root source = {
         .disk = r->tree->disk, .dir = from, .keys = {.key = t->tree.key, .prev_key = t->tree.prev_key}};
-    const struct store_root target = {.disk = r->disk, .dir = to};
+    const struct store_root target = {.disk = r->disk, .dir = r->root};
     struct owner_survey found = {.recorded = false};
     struct byte_buf list = {0};
-    if (!files_path(from, t->tree.dir, "jetstream") || !files_path(to, t->out_dir, "jetstream"))
-        return check(-ENAMETOOLONG, t->out_dir);
+    if (!files_path(from, t->tree.dir, "jetstream"))
+        return check(-ENAMETOOLONG, t->tree.dir);
     bool known = owner_survey(&source, SLICE_EMPTY, &found, err);
     if (!known) { /* The safe assumption; `make-single` undoes it. */
         terminal_printf(stderr, "midge-store: %s; the copy is recorded as a member's\n", err);
@@ -438,7 +469,7 @@ static bool copy_owner(struct salvage_run *r)
     enum store_rc rc = found.owner.member ? owner_write(&target, &found.owner) : STORE_OK;
     if (rc == STORE_OK && found.owner.member && adopt_list_read(source.disk, from, &list) == STORE_OK &&
         list.len > 0)
-        rc = adopt_list_write(r->disk, to, buf_view(&list));
+        rc = adopt_list_write(r->disk, r->root, buf_view(&list));
     buf_free(&list);
     owner_survey_free(&found);
     return check(files_errno(rc), t->out_dir);
@@ -461,7 +492,7 @@ static void copy_tree(struct salvage_run *r, const char *from, const char *to, u
     struct files_list list = {0};
     enum store_rc rc = depth < TREE_DEPTH_MAX ? files_list_dir(r->tree->disk, from, &list) : STORE_TOO_MANY;
     if (rc == STORE_OK)
-        rc = files_make_dirs(r->disk, to, false);
+        rc = note_write(r, files_make_dirs(r->disk, to, false));
     r->tool->damage |= rc != STORE_NOT_FOUND && !check(files_errno(rc), from);
     for (size_t i = 0; rc == STORE_OK && i < list.count; i++) {
         if (!files_path(inner_from, from, list.names[i]) || !files_path(inner_to, to, list.names[i]))
@@ -479,12 +510,11 @@ static void copy_tree(struct salvage_run *r, const char *from, const char *to, u
 static void copy_unchanged_parts(struct salvage_run *r)
 {
     static const char *const parts[] = {"_js_", "set-aside"};
-    char from_root[DISK_PATH_MAX], to_root[DISK_PATH_MAX], from[DISK_PATH_MAX], to[DISK_PATH_MAX];
+    char from_root[DISK_PATH_MAX], from[DISK_PATH_MAX], to[DISK_PATH_MAX];
     const struct store_root source = {.disk = r->tree->disk, .dir = from_root, .storage = r->tree->storage},
-                            target = {.dir = to_root};
+                            target = {.dir = r->root};
     struct files_list accounts = {0};
-    enum store_rc rc = files_path(from_root, r->tool->tree.dir, "jetstream") &&
-                               files_path(to_root, r->tool->out_dir, "jetstream")
+    enum store_rc rc = files_path(from_root, r->tool->tree.dir, "jetstream")
                            ? files_list_dir(source.disk, from_root, &accounts)
                            : STORE_INVALID;
     for (size_t i = 0; rc == STORE_OK && i < accounts.count; i++) {
@@ -527,8 +557,14 @@ static int repair_all(struct salvage_run *r)
     if (storage_close(r->storage) < 0)
         t->write_failed = true;
     store_cache_free(r->host.cache);
-    terminal_printf(t->out, "%zu of %zu streams with %llu messages are in %s\n", r->streams, tree->count,
-                    (unsigned long long)r->messages, t->out_dir);
+    t->write_failed = t->write_failed || !finish_target(r, t->out_dir);
+    if (t->write_failed)
+        terminal_printf(stderr,
+                        "midge-store: %s: the repair has not finished; delete this copy, and repeat it\n",
+                        t->out_dir);
+    else
+        terminal_printf(t->out, "%zu of %zu streams with %llu messages are in %s\n", r->streams, tree->count,
+                        (unsigned long long)r->messages, t->out_dir);
     return tool_end(t, tree);
 }
 

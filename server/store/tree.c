@@ -92,6 +92,11 @@ bool tree_open(struct tree *t, const struct tree_options *opt, char why[256])
         snprintf(why, 256, "out of memory, or the name is too long");
         return false;
     }
+    struct disk_stat st;
+    if (disk_stat(t->disk, root, &st) == 0 && !st.is_dir) {
+        snprintf(why, 256, "not a store directory: `jetstream` is a file, as after an unfinished repair");
+        return false;
+    }
     const struct store_root store = {.disk = t->disk, .dir = root};
     struct store_run run = {.root = &store,
                             .now = (int64_t)time(NULL) * 1000000000,

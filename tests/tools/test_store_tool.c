@@ -4,7 +4,10 @@
 #include "server/store/config.h"
 #include "unit/store/store_fixture.h"
 #include <midge/value.h>
+#include <signal.h>
 #include <stdarg.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
 
 #define GOLDEN "tests/golden/store/"
 
@@ -562,6 +565,43 @@ static void test_repair_golden(void)
 
 /* A consumer that is not salvaged is not there, where it would begin anew; one that has no state yet gets
  * none, and starts by its deliver policy. */
+/* Repairs into DIR/new while no file may exceed 1 KiB. SIGXFSZ kills the tool, unless it is ignored. */
+static struct ran repair_without_room(const char *dir, void (*on_limit)(int))
+{
+    struct rlimit before, no_core = {0};
+    CU_ASSERT_FATAL(getrlimit(RLIMIT_FSIZE, &before) == 0 && setrlimit(RLIMIT_CORE, &no_core) == 0);
+    const struct rlimit small = {1024, before.rlim_max};
+    void (*handler)(int) = signal(SIGXFSZ, on_limit);
+    CU_ASSERT_FATAL(setrlimit(RLIMIT_FSIZE, &small) == 0);
+    struct ran r = run("repair " GOLDEN "plain/store %s/new", dir);
+    CU_ASSERT_FATAL(setrlimit(RLIMIT_FSIZE, &before) == 0);
+    signal(SIGXFSZ, handler);
+    return r;
+}
+
+/* After a failed write or a kill, `jetstream` is a file, which midge and the Go server refuse as a store. */
+static void test_unfinished_repair(void)
+{
+    for (int killed = 0; killed < 2; killed++) {
+        char dir[64] = "/tmp/midge-store-tool-XXXXXX", path[256];
+        struct stat st;
+        CU_ASSERT_PTR_NOT_NULL_FATAL(mkdtemp(dir));
+        struct ran r = repair_without_room(dir, killed ? SIG_DFL : SIG_IGN);
+        CU_ASSERT(killed || (r.code == 1 && strstr(r.err, "the repair has not finished") != NULL));
+        CU_ASSERT_EQUAL(r.len, 0);
+        drop(&r);
+        snprintf(path, sizeof path, "%s/new/jetstream", dir);
+        CU_ASSERT(stat(path, &st) == 0 && S_ISREG(st.st_mode));
+        r = run("verify %s/new", dir);
+        CU_ASSERT(r.code == 1 && strstr(r.err, "unfinished repair") != NULL);
+        drop(&r);
+        r = run("repair " GOLDEN "plain/store %s/new", dir);
+        CU_ASSERT(r.code == 1 && strstr(r.err, "unfinished repair") != NULL);
+        drop(&r);
+        fixture_shell("rm -rf '%s'%s", dir, "");
+    }
+}
+
 static void test_repair_consumers(void)
 {
     char dir[64] = "/tmp/midge-store-tool-XXXXXX", cmd[1024];
@@ -604,9 +644,16 @@ static void test_newer_configuration(void)
 }
 
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_golden),        UNIT_TEST(test_previous_key),     UNIT_TEST(test_msgpack),
-    UNIT_TEST(test_filters),       UNIT_TEST(test_errors),           UNIT_TEST(test_damage),
-    UNIT_TEST(test_repair_golden), UNIT_TEST(test_repair_consumers), UNIT_TEST(test_newer_configuration),
+    UNIT_TEST(test_golden),
+    UNIT_TEST(test_previous_key),
+    UNIT_TEST(test_msgpack),
+    UNIT_TEST(test_filters),
+    UNIT_TEST(test_errors),
+    UNIT_TEST(test_damage),
+    UNIT_TEST(test_repair_golden),
+    UNIT_TEST(test_repair_consumers),
+    UNIT_TEST(test_newer_configuration),
+    UNIT_TEST(test_unfinished_repair),
 };
 
 UNIT_MAIN("store tool", tests)
