@@ -5,7 +5,6 @@
 #include "server/oidc/fetch.h"
 
 #include <inttypes.h>
-#include <strings.h>
 
 #define CLIENT_TYPES                                                                             \
     (ACCOUNT_CONN_STANDARD | ACCOUNT_CONN_WEBSOCKET | ACCOUNT_CONN_MQTT | ACCOUNT_CONN_MQTT_WS | \
@@ -41,33 +40,39 @@ static struct codec_json_strings read_texts(struct opt_reader *r, const struct c
     return (struct codec_json_strings){texts, texts == NULL ? 0 : count};
 }
 
-/* The language lets a repeated key replace the first. A rule would then silently lose a condition or a
- * denial. */
-static void refuse_repeats(struct opt_reader *r, const struct cfg_value *v)
+/* Returns the first entry that sets the same key as `e`, in any case and under any of the key's names. */
+static const struct cfg_entry *first_synonym(const struct opt_block *block, const struct cfg_map *map,
+                                             const struct cfg_entry *e)
 {
-    for (const struct cfg_entry *e = v->type == CFG_MAP ? v->map->first : NULL; e != NULL; e = e->next) {
-        if (e->is_repeated)
-            opt_error(r, e->value, "oidc: %.*s is given twice in one block", OPT_S(e->key));
-    }
+    const struct cfg_entry *first = map->first;
+    while (opt_key_index(block, first->key) != opt_key_index(block, e->key))
+        first = first->next;
+    return first;
 }
 
-/* The keys of a rule and its permissions may have any case, unlike the names of claims. */
-static void refuse_respellings(struct opt_reader *r, const struct cfg_value *v)
+/* Reports each repeated key in `v` and in the blocks within it. The language lets such a key replace the
+ * first, so a rule would silently lose a condition or a denial. `block` is NULL for a map of claims. */
+static void refuse_repeats(struct opt_reader *r, const struct opt_block *block, const struct cfg_value *v)
 {
+    for (size_t i = 0; v->type == CFG_LIST && i < v->list->count; i++) {
+        if (v->list->items[i]->type == CFG_MAP)
+            refuse_repeats(r, block, v->list->items[i]);
+    }
     for (const struct cfg_entry *e = v->type == CFG_MAP ? v->map->first : NULL; e != NULL; e = e->next) {
-        const struct cfg_entry *earlier = v->map->first;
-        while (earlier->key.len != e->key.len ||
-               strncasecmp((const char *)slice_ptr(earlier->key), (const char *)slice_ptr(e->key),
-                           e->key.len) != 0)
-            earlier = earlier->next;
-        if (earlier != e)
+        int key = block == NULL ? -1 : opt_key_index(block, e->key);
+        const struct cfg_entry *first = key < 0 ? e : first_synonym(block, v->map, e);
+        if (first != e)
+            opt_error(r, e->value, "oidc: %.*s is given twice in one block, also as %.*s", OPT_S(e->key),
+                      OPT_S(first->key));
+        else if (e->is_repeated)
             opt_error(r, e->value, "oidc: %.*s is given twice in one block", OPT_S(e->key));
+        else if (key >= 0)
+            refuse_repeats(r, block->keys[key].block, e->value);
     }
 }
 
 static bool is_block(struct opt_reader *r, const char *what, const struct cfg_value *v)
 {
-    refuse_repeats(r, v);
     if (v->type != CFG_MAP)
         opt_error(r, v, "oidc: %s must be a block, got %s", what, opt_show(r, v));
     return v->type == CFG_MAP;
@@ -105,13 +110,6 @@ static bool set_account(struct opt_reader *r, void *into, const struct cfg_entry
 
 static bool set_permissions(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
-    refuse_repeats(r, e->value);
-    refuse_respellings(r, e->value);
-    for (const struct cfg_entry *side = e->value->type == CFG_MAP ? e->value->map->first : NULL; side != NULL;
-         side = side->next) {
-        refuse_repeats(r, side->value);
-        refuse_respellings(r, side->value);
-    }
     ((struct oidc_rule *)into)->user.permissions = opt_read_permissions(r, e->value);
     return true;
 }
@@ -164,7 +162,6 @@ static bool set_rules(struct opt_reader *r, void *into, const struct cfg_entry *
     issuer->rule_count = issuer->rules == NULL ? 0 : list->count;
     for (size_t i = 0; i < issuer->rule_count; i++) {
         issuer->rules[i].user.connection_types = CLIENT_TYPES;
-        refuse_respellings(r, list->items[i]);
         if (is_block(r, "a rule", list->items[i]))
             opt_read_block(r, &rule_block, &issuer->rules[i], list->items[i]->map, NULL);
     }
@@ -405,7 +402,7 @@ bool opt_read_oidc(struct opt_reader *r, void *into, const struct cfg_entry *e)
             opt_error(r, v, "oidc must be a block with a list `issuers`");
         return true;
     }
-    refuse_repeats(r, v);
+    refuse_repeats(r, &opt_oidc_block, v);
     struct oidc_config *config = arena_alloc(r->arena, sizeof *config);
     if (config != NULL && opt_read_block(r, &opt_oidc_block, config, v->map, NULL) &&
         config->issuer_count > 0)

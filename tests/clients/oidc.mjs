@@ -608,6 +608,8 @@ const tests = {
             [oidc('{account: APP, Match { groups: staff }, match { team: a }}'), /match is given twice/],
             [subjects('publish { Deny: a, deny: b }'), /deny is given twice/],
             [subjects('publish { deny: a, deny: b }'), /deny is given twice/],
+            [subjects('publish { deny: a }, pub: b'), /pub is given twice in one block, also as publish/],
+            [oidc('{account: APP, connection_types: MQTT, allowed_connection_types: STANDARD}'), /given twice/],
             [oidc('{account: APP, connection_types: LEAFNODE}'), /no leaf nodes/],
             [oidc('{account: APP, connection_types: []}'), /needs a connection type/],
             [oidc(undefined, 'algorithms: HS256'), /not "HS256"/],
