@@ -79,7 +79,7 @@ fi
 # configure TYPE ON|OFF: configures build/TYPE, with the tests if the second word is ON. A directory that has the tests
 # keeps them, so that `run` and `test` can alternate without a new configuration.
 configure() {
-    local type=$1 tests=$2 dir=build/$1 flags parts=(build memory generate) changes=()
+    local type=$1 tests=$2 dir=build/$1 flags parts=(build memory generate clone) changes=()
     case $type in
     release | optimized) flags=(-DCMAKE_BUILD_TYPE=Release "-DCMAKE_C_FLAGS_RELEASE=-O2") ;;
     debug) flags=(-DCMAKE_BUILD_TYPE=Debug) ;;

@@ -37,6 +37,7 @@ find_missing() {
     for part in "${parts[@]}"; do
         grep -q "^\[$part\]" "$list" || { say "$list has no part '$part'" && exit 1; }
         [ "$part" != generate ] || [ -e .git ] || [ ! -s gen/client.c ] || continue
+        [ "$part" != clone ] || [ -e .git ] || continue
         while read -r package probe names; do
             ! is_present "$package" "$probe" || continue
             rows[$package]=${names:-$package $package $package}

@@ -13,6 +13,8 @@ libone-dev run:libone-dev one-devel one-dev - https://example.org/one
 [test] optional
 gone run:gone
 extra run:extra
+[clone] optional
+git run:git
 """
 # This release has no package "gone". Installing a package creates a program of its name.
 APT_INSTALL = """[ "$1" = install ] || exit 0
@@ -30,10 +32,10 @@ ROOT, USER = {"id": "echo 0"}, {"id": "echo 1000"}
 results: list[bool] = []
 
 
-def run(command, mocks, **env):
+def run(command, mocks, directories=(), **env):
     with tempfile.TemporaryDirectory() as directory:
         top = pathlib.Path(directory)
-        for name in "bin", "cmake", "tools", "tests":
+        for name in "bin", "cmake", "tools", "tests", *directories:
             (top / name).mkdir()
         (top / "cmake/packages.txt").write_text(PACKAGES)
         shutil.copy(TOP / command[0], top / command[0])
@@ -74,6 +76,8 @@ expect("Fedora", deps(ROOT | {"dnf": ""}), 1, "dnf install one-devel\n", without
 expect("Alpine", deps(ROOT | {"apk": ""}), 1, "apk add one-dev\n")
 expect("Arch", deps(ROOT | {"pacman": ""}), 1, "pacman -S gone extra\n", "get libone from https://example.org/one")
 expect("another system", deps(ROOT), 1, "dnf install one-devel", "apk add one-dev")
+expect("a clone gets git", run(["tools/deps.sh", "clone"], ROOT | APT, [".git"]), 0, "installing git")
+expect("a tarball does not", run(["tools/deps.sh", "clone"], ROOT | APT), 0, without="git")
 if shutil.which("dpkg"):
     expect("the pinned Go server comes first", go_server("2.16.0-1", "2.15.1-2"), 0, "is v2.15.1", without="no longer")
     expect("then the nearest later one", go_server("2.16.0-1", "2.15.10-1", "2.15.3-1", "2.15.0-1"), 0,

@@ -23,7 +23,7 @@ select_target() {
 configure_target() {
     local arch=$1 dir=build/static/$1 sysroot=$PWD/build/static/sysroot-$1
     select_target "$arch"
-    tools/deps.sh build memory generate static "static-$arch"
+    tools/deps.sh build memory generate clone static "static-$arch"
     tools/static/sysroot.sh "$arch" "$sysroot"
     [ "$dir/build.ninja" -nt "$sysroot/wanted" ] || rm -rf "$dir" # unpacked files are older than the objects
     say "building for $arch"
