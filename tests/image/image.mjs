@@ -17,9 +17,12 @@ const varz = async (pod) => (await pod.get('/varz')).json();
 
 // ---- Docker and Compose ----
 
-function isSmallAndNotRoot() {
+async function isSmall() {
     console.log(`  ${image.size} bytes compressed`);
     assert.ok(image.size < 6e6);
+}
+
+async function isNotRoot() {
     assert.deepEqual(Object.keys(image.config.ExposedPorts).sort(), ['4222/tcp', '6222/tcp', '8222/tcp']);
     assert.equal(image.config.User, '1000:1000');
     assert.equal(statSync(`${image.root}/data`).uid, 1000); // a new named volume takes this owner
@@ -180,7 +183,8 @@ async function rollingRestartLosesNothing() {
 }
 
 await runAll({
-    isSmallAndNotRoot: async () => isSmallAndNotRoot(),
+    isSmall,
+    isNotRoot,
     startsWithoutArguments,
     readsAMountedConfiguration,
     checksBcryptAndReadsPcap,

@@ -82,7 +82,7 @@ bool oidc_decode(slice text, struct arena *arena, slice *bytes)
 
 struct oidc_quoted oidc_quote(slice text)
 {
-    struct oidc_quoted q;
+    struct oidc_quoted q = {{0}};
     for (size_t len = sizeof q.text;; len /= 2) {
         struct codec_out out = codec_out_on(q.text, sizeof q.text);
         codec_quote(&out, slice_first(text, len));
