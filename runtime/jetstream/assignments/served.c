@@ -64,6 +64,18 @@ void served_announce(struct served *s, const struct internal_msg *m, int64_t now
     send_notice(s, r, now);
 }
 
+void served_announce_relayed(struct served *s, const struct internal_msg *m, int64_t now)
+{
+    struct served_request r = {SERVED_NOTICE, hash_of(m), 0, now};
+    if (find(s, r.hash, SERVED_COPY, now) != NULL) {
+        served_announce(s, m, now);
+    } else if (find(s, r.hash, SERVED_NOTICE, now) == NULL && find(s, r.hash, SERVED_BOTH, now) == NULL) {
+        r.id = ++s->last_id;
+        add(s, r);
+        send_notice(s, &r, now);
+    }
+}
+
 void served_repeat(const struct served *s, int64_t now)
 {
     for (size_t i = 0; i < SERVED_MAX; i++) {

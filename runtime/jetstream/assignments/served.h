@@ -38,6 +38,9 @@ struct served {
 bool served_is_late(struct served *, const struct internal_msg *, int64_t now);
 /* Sends the notice of a recorded request, which this server is about to serve as the leader. */
 void served_announce(struct served *, const struct internal_msg *, int64_t now);
+/* Does the same for a request that a handover has held, unless it has a notice. This server's own copy may
+ * still be on its way. */
+void served_announce_relayed(struct served *, const struct internal_msg *, int64_t now);
 /* Sends all notices again, when this server begins to lead. */
 void served_repeat(const struct served *, int64_t now);
 /* Records a notice, and ignores a malformed one. */

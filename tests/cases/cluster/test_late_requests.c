@@ -154,6 +154,40 @@ static void an_account_purge_spares_a_later_stream(void)
     }
 }
 
+/* The purge arrives while OLD hands over to `successor`, and NEW gets its copy late. */
+static void purge_during_a_handover(unsigned successor, int64_t after)
+{
+    rig_open_with(&rig, 1, SERVERS + 1, "", "ping_max: 5,");
+    lead_meta(OLD);
+    rig_run(&rig, SETTLE);
+    struct sim_client *c = rig_client(&rig, ORIGIN, true);
+    stall(ORIGIN, NEW, true);
+    sim_client_send(rig_client(&rig, OLD, true),
+                    "PUB $JS.API.META.LEADER.STEPDOWN _A.1 32\r\n{\"placement\":{\"preferred\":\"s%u\"}}\r\n",
+                    successor + 1);
+    rig_run(&rig, after);
+    sim_client_send(c, "PUB $JS.API.ACCOUNT.PURGE.A _A.2 0\r\n\r\n");
+    rig_run(&rig, RIG_SECOND);
+    /* A request that only a stalled leader could serve is still due. */
+    if (strstr(sim_client_text(c), "\"initiated\":true") != NULL) {
+        CU_ASSERT_FATAL(rig_create(&rig, OLD, "\"num_replicas\":3"));
+        lead_meta(NEW);
+        deliver_the_copies();
+        request(OLD, INFO, "", "\"messages\":0");
+    } else {
+        CU_ASSERT(successor == NEW && after > 100 * RIG_MS);
+    }
+    rig_close(&rig);
+}
+
+static void an_account_purge_during_a_handover_runs_once(void)
+{
+    for (int64_t after = 0; after < 250 * RIG_MS; after += after < 20 * RIG_MS ? 2 * RIG_MS : 40 * RIG_MS) {
+        purge_during_a_handover(NEW, after);
+        purge_during_a_handover(SERVERS, after);
+    }
+}
+
 static void an_operator_may_repeat_a_request_under_each_leader(void)
 {
     open_cluster(false);
@@ -280,6 +314,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_deleted_consumer_does_not_return),
     UNIT_TEST(a_purge_spares_later_messages),
     UNIT_TEST(an_account_purge_spares_a_later_stream),
+    UNIT_TEST(an_account_purge_during_a_handover_runs_once),
     UNIT_TEST(an_operator_may_repeat_a_request_under_each_leader),
     UNIT_TEST(a_purge_without_a_reply_subject_runs_once),
     UNIT_TEST(a_delayed_request_without_a_reply_is_served),

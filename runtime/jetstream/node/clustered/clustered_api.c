@@ -227,6 +227,8 @@ static bool was_served(struct js_clustered *c, const struct internal_msg *m, enu
     if (c->lead != NULL && late)
         log_wrn(c->node->options.log, "JetStream request \"%.*s\" dropped: an earlier leader has served it",
                 LOG_SLICE(m->subject));
+    else if (c->lead != NULL && stage == REQUEST_HANDED_OVER)
+        served_announce_relayed(&c->api->served, m, c->node->api_loop->now);
     else if (c->lead != NULL)
         served_announce(&c->api->served, m, c->node->api_loop->now);
     return late;
@@ -262,7 +264,7 @@ void js_clustered_request(struct js_clustered *c, const struct internal_msg *l, 
         js_clustered_rescue(c, l);
         return;
     }
-    if (r.client.len == 0 && stage < REQUEST_HANDED_OVER && was_served(c, l, stage))
+    if (r.client.len == 0 && stage != REQUEST_OVERDUE && was_served(c, l, stage))
         return;
     bool asks = stage < REQUEST_HANDED_OVER &&
                 (handover_holds(&c->handover) || (c->lead != NULL && handover_is_active(&c->handover)));
