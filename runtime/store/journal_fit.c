@@ -187,13 +187,15 @@ static void judge(struct fit *f, struct fit_path *dir, bool trusts_times, bool *
 static void judge_all(struct fit *f)
 {
     bool trusts_times = keeps_times(f), has_doubt = false, has_proof = false;
-    for (struct fit_path *p = NULL; (p = table_item_after(&f->paths, p == NULL ? NULL : &p->item)) != NULL;) {
+    for (struct fit_path *p = table_item_after(&f->paths, NULL); p != NULL;
+         p = table_item_after(&f->paths, &p->item)) {
         judge(f, p, trusts_times, &has_doubt);
         has_proof |= is_misfit(p) && p->verdict.kind != MISFIT_EARLIER;
     }
     if (trusts_times || !has_doubt || !has_proof)
         return;
-    for (struct fit_path *p = NULL; (p = table_item_after(&f->paths, p == NULL ? NULL : &p->item)) != NULL;)
+    for (struct fit_path *p = table_item_after(&f->paths, NULL); p != NULL;
+         p = table_item_after(&f->paths, &p->item))
         judge(f, p, true, &has_doubt);
 }
 
@@ -254,7 +256,8 @@ static void skip_misfits(struct fit *f, struct misfits *out)
     }
     if (journal_has_stale(f->q->journal))
         out->items[out->count++] = (struct misfit){.kind = MISFIT_STALE};
-    for (struct fit_path *p = NULL; (p = table_item_after(&f->paths, p == NULL ? NULL : &p->item)) != NULL;) {
+    for (struct fit_path *p = table_item_after(&f->paths, NULL); p != NULL;
+         p = table_item_after(&f->paths, &p->item)) {
         if (!is_misfit(p) || is_in_skipped_tree(f, storage_parent(p->item.key)))
             continue;
         out->items[out->count++] = (struct misfit){p->verdict.kind, p->item.key};

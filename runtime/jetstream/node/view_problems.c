@@ -35,7 +35,9 @@ static bool is_away(const struct js_node *n, raft_id id)
 static struct raft_status meta_status(const struct js_node *n)
 {
     const struct raft_group *meta = n->cluster == NULL ? NULL : js_cluster_meta(n->cluster);
-    return meta == NULL ? (struct raft_status){.role = RAFT_CLOSED} : js_group_state(meta);
+    if (meta == NULL)
+        return (struct raft_status){.role = RAFT_CLOSED};
+    return js_group_state(meta);
 }
 
 static size_t count_online(const struct js_node *n, const struct raft_status *meta)

@@ -347,7 +347,7 @@ static enum store_rc write_meta_here(struct consumer_store *c, slice json)
  * with it. */
 static enum store_rc load_state(struct consumer_store *c, char why[64])
 {
-    struct state_found found;
+    struct state_found found = {0};
     const bool is_copy = c->host.port != NULL && storage_origin(storage_of(c->host.port)) != STORAGE_IN_PLACE;
     enum store_rc rc =
         (is_copy ? state_log_load_copy : state_log_load)(c->host.disk, c->dir, key_of(c), &c->state, &found);

@@ -31,7 +31,7 @@ struct hosted_stream *hosted_stream_new(struct js_shard *s, struct js_account *a
     if (h == NULL || !js_ingest_init(h) || (h->account = account_ref(a->account)) == NULL) {
         if (h != NULL && h->ingest.enqueue_sub != NULL)
             sub_free(h->ingest.enqueue_sub);
-        free(h);
+        free(both);
         return NULL;
     }
     h->control = &both->control;
