@@ -2,6 +2,8 @@
  * where midge does better on purpose (docs/differences/store.md) the table says so. */
 #include "store_fixture.h"
 
+#include <inttypes.h>
+
 #define GOLDEN "tests/golden/store/crash-base/"
 
 struct damage_case {
@@ -72,7 +74,7 @@ static void lost_range(const struct json *lost, uint64_t *first, uint64_t *last)
     const struct json *msgs = json_get(lost, "msgs");
     *first = *last = 0;
     if (msgs != NULL && msgs->type == JSON_STRING) {
-        sscanf(msgs->text, "%lu..%lu", first, last);
+        sscanf(msgs->text, "%" SCNu64 "..%" SCNu64, first, last);
     } else if (msgs != NULL && msgs->type == JSON_ARRAY) {
         *first = json_u64(msgs->first);
         for (const struct json *m = msgs->first; m != NULL; m = m->next)
