@@ -16,10 +16,11 @@ enum store_rc keyring_open(const struct store_keys *k, slice context, slice file
         if (secret.len == 0)
             continue;
         crypt_kek(secret, k->info, context, kek);
-        if (crypt_key_open(out, attempt % 2 == 0 ? k->cipher : other(k->cipher), kek, file)) {
+        enum store_rc rc = crypt_key_open(out, attempt % 2 == 0 ? k->cipher : other(k->cipher), kek, file);
+        if (rc == STORE_OK)
             *foreign = attempt > 0;
-            return STORE_OK;
-        }
+        if (rc != STORE_CORRUPT)
+            return rc;
     }
     return STORE_WRONG_KEY;
 }

@@ -11,7 +11,8 @@
 
 typedef void (*random_fn)(void *ctx, void *buf, size_t len);
 
-/* Open a key file: STORE_OK, STORE_NO_KEY (none configured), STORE_WRONG_KEY (none fits, or a bad size). */
+/* Opens a key file. Fails with STORE_NO_KEY if none is configured, STORE_WRONG_KEY if none fits or the size
+ * is wrong, or STORE_NO_MEMORY. */
 enum store_rc keyring_open(const struct store_keys *, slice context, slice file, struct crypt_key *,
                            bool *foreign);
 /* A new random key and its file's bytes (crypt_key_file_size of them, at most CRYPT_KEY_FILE_MAX). */

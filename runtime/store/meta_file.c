@@ -52,10 +52,11 @@ static enum meta_fault open_key(struct disk *d, const char *dir, const struct st
         rc = file.len < CRYPT_KEY_FILE_MIN
                  ? STORE_INVALID
                  : keyring_open(keys, context, buf_view(&file), &m->key, &m->foreign);
-        fault = rc == STORE_OK        ? META_GOOD
-                : rc == STORE_INVALID ? META_KEY_LENGTH
-                : rc == STORE_NO_KEY  ? META_NO_KEY
-                                      : META_WRONG_KEY;
+        fault = rc == STORE_OK          ? META_GOOD
+                : rc == STORE_INVALID   ? META_KEY_LENGTH
+                : rc == STORE_NO_KEY    ? META_NO_KEY
+                : rc == STORE_NO_MEMORY ? META_UNREADABLE
+                                        : META_WRONG_KEY;
     } else if (rc != STORE_NOT_FOUND) {
         fault = META_UNREADABLE;
     }
@@ -71,7 +72,12 @@ static enum meta_fault decrypt(struct meta_file *m, struct byte_buf *inf)
         *inf = (struct byte_buf){0};
         return META_GOOD;
     }
-    return crypt_open(&m->key, buf_view(inf), &m->json) ? META_GOOD : META_UNDECRYPTABLE;
+    if (crypt_open(&m->key, buf_view(inf), &m->json))
+        return META_GOOD;
+    if (!m->json.failed)
+        return META_UNDECRYPTABLE;
+    m->fault_rc = STORE_NO_MEMORY;
+    return META_UNREADABLE;
 }
 
 enum meta_fault meta_read(struct disk *d, const char *dir, const struct hash_key *sum_key, bool check_sum,
@@ -102,7 +108,7 @@ enum meta_fault meta_read(struct disk *d, const char *dir, const struct hash_key
 
 bool meta_lacks_only_document(enum meta_fault fault, struct meta_file *m)
 {
-    if (fault != META_UNDECRYPTABLE || m->json.failed)
+    if (fault != META_UNDECRYPTABLE)
         return false;
     buf_free(&m->json);
     return true;

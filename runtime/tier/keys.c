@@ -2,7 +2,7 @@
 #include "tier/manifest.h"
 
 #include <inttypes.h>
-#include <openssl/sha.h>
+#include <sodium.h>
 #include <stdio.h>
 
 enum { NAME_KEPT = 120, DIGEST_KEPT = 16 };
@@ -15,13 +15,13 @@ static bool is_plain(uint8_t c)
 /* Writes other bytes as =XX. A long name ends in "==" and a digest, so different names stay different. */
 static char *put_name(char *out, slice name)
 {
-    uint8_t digest[SHA256_DIGEST_LENGTH];
+    uint8_t digest[crypto_hash_sha256_BYTES];
     const char *start = out;
     size_t i = 0;
     for (; i < name.len && out - start < NAME_KEPT; i++)
         out += snprintf(out, 4, is_plain(name.ptr[i]) ? "%c" : "=%02X", name.ptr[i]);
     if (i < name.len) {
-        SHA256(name.ptr, name.len, digest);
+        crypto_hash_sha256(digest, name.ptr, name.len);
         out += snprintf(out, 3, "==");
         for (i = 0; i < DIGEST_KEPT; i++)
             out += snprintf(out, 3, "%02x", digest[i]);

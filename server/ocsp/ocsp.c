@@ -19,12 +19,13 @@ char *ocsp_subject(X509 *cert)
     return text != NULL ? text : strdup("?");
 }
 
-void ocsp_key(X509 *cert, char key[OCSP_KEY_CHARS + 1])
+bool ocsp_key(X509 *cert, char key[OCSP_KEY_CHARS + 1])
 {
     uint8_t hash[32] = {0};
-    X509_digest(cert, EVP_sha256(), hash, NULL);
+    bool ok = X509_digest(cert, EVP_sha256(), hash, NULL) == 1;
     codec_base64_encode(slice_make(hash, sizeof hash), CODEC_BASE64_STD, (uint8_t *)key);
     key[OCSP_KEY_CHARS] = '\0';
+    return ok;
 }
 
 /* "URL/" and the question in base64, whose +, / and = mean something in a URL. */

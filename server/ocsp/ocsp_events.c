@@ -25,14 +25,14 @@ static void put_certificate(struct codec_json_writer *w, const char *key, X509 *
     uint8_t *der = NULL;
     char *subject = ocsp_subject(cert), *issuer = cert_name_text(X509_get_issuer_name(cert));
     int len = i2d_X509(cert, &der);
-    ocsp_key(cert, print);
     codec_json_key(w, slice_str(key));
     codec_json_object(w);
     if (subject != NULL && subject[0] != '\0')
         codec_json_put_string(w, "subject", slice_str(subject));
     if (issuer != NULL && issuer[0] != '\0')
         codec_json_put_string(w, "issuer", slice_str(issuer));
-    codec_json_put_string(w, "fingerprint", slice_str(print));
+    if (ocsp_key(cert, print))
+        codec_json_put_string(w, "fingerprint", slice_str(print));
     size_t n = codec_base64_size(len > 0 ? (size_t)len : 0, CODEC_BASE64_STD);
     uint8_t *text = malloc(n + 1);
     if (text != NULL && len > 0) {

@@ -138,11 +138,11 @@ static bool judge_link(const struct peers *p, X509 *cert, X509 *issuer, char *wh
     struct chain_link l = {.cert = cert, .issuer = issuer, .name = ocsp_subject(cert)};
     struct ocsp_response answer;
     bool revoked = false, good;
-    if (l.name == NULL) {
+    if (l.name == NULL || !ocsp_key(cert, l.key)) {
+        free(l.name);
         snprintf(why, size, "out of memory");
         return false;
     }
-    ocsp_key(cert, l.key);
     enum ask_rc rc =
         look_up(p, &l, &answer, &revoked) ? ASK_ANSWERED : ask(p, &l, revoked, &answer, why, size);
     good = rc == ASK_ANSWERED ? judge_status(p, &l, answer.status, why, size) : rc == ASK_PASSES;

@@ -38,8 +38,9 @@ void s3_put_encoded(struct byte_buf *out, slice text, bool is_path)
 
 void s3_sha256(slice bytes, char out[S3_HASH_TEXT])
 {
-    uint8_t digest[SHA256_DIGEST_LENGTH] = {0};
-    SHA256(slice_ptr(bytes), bytes.len, digest);
+    uint8_t digest[SHA256_DIGEST_LENGTH];
+    if (SHA256(slice_ptr(bytes), bytes.len, digest) == NULL) /* OpenSSL is faster, but it allocates. */
+        crypto_hash_sha256(digest, slice_ptr(bytes), bytes.len);
     sodium_bin2hex(out, S3_HASH_TEXT, digest, sizeof digest);
 }
 

@@ -15,6 +15,7 @@ static struct {
     const struct sim_host *host;
     uint64_t left; /* allocations up to and including the one that fails; 0: none fails */
     bool failed;
+    bool nested; /* in a static program, the calls inside the C library are wrapped too */
     uint64_t count;
     int64_t live;
     uintptr_t frames[FRAMES_MAX];
@@ -87,7 +88,11 @@ static bool fails(void)
     void *__wrap_##name parameters;                             \
     void *__wrap_##name parameters                              \
     {                                                           \
+        if (state.nested)                                       \
+            return __real_##name arguments;                     \
+        state.nested = true;                                    \
         void *block = fails() ? NULL : __real_##name arguments; \
+        state.nested = false;                                   \
         state.live += block != NULL && (old) == NULL;           \
         return block;                                           \
     }
@@ -108,13 +113,15 @@ int __wrap_asprintf(char **out, const char *format, ...);
 
 void __wrap_free(void *p)
 {
-    state.live -= p != NULL;
+    state.live -= p != NULL && !state.nested;
     __real_free(p);
 }
 
 int __wrap_vasprintf(char **out, const char *format, va_list args)
 {
+    state.nested = true;
     int len = fails() ? -1 : __real_vasprintf(out, format, args);
+    state.nested = false;
     state.live += len >= 0;
     return len;
 }

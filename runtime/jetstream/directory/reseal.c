@@ -25,8 +25,9 @@ static enum store_rc reseal(const struct resealing *p, const char *dir, const ch
     keys.info = p->from;
     enum store_rc rc =
         files_path(path, dir, file) ? files_read(r->disk, path, CRYPT_KEY_FILE_MAX, &bytes) : STORE_INVALID;
-    if (rc == STORE_OK &&
-        keyring_open(&keys, slice_str(context), buf_view(&bytes), &key, &foreign) == STORE_OK) {
+    if (rc == STORE_OK)
+        rc = keyring_open(&keys, slice_str(context), buf_view(&bytes), &key, &foreign);
+    if (rc == STORE_OK) {
         bool is_current = !foreign && slice_eq(p->from, p->to);
         crypt_kek(keys.key, p->to, slice_str(context), kek);
         if (!is_current)

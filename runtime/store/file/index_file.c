@@ -376,6 +376,7 @@ static const char *unwrap(struct file_store *fs, struct byte_buf *file, bool *ke
     struct byte_buf plain = {0};
     *keep = true;
     if (!crypt_open(&fs->meta_key, buf_view(file), &plain)) {
+        file->failed = plain.failed;
         buf_free(&plain);
         return "Stream state error reading encryption key: cipher: message authentication failed";
     }
@@ -544,6 +545,8 @@ enum store_rc fs_read_index(struct file_store *fs, uint32_t highest, struct stor
         fault = f != INDEX_GOOD ? fault_text(f) : compare(fs, &t, &subjects, highest, &keep);
         if (f == INDEX_GOOD && (fault == NULL || keep) && inherited_wants(fs, t.removals))
             rc = inherited_offer(fs, buf_view(&file));
+    } else if (file.failed) {
+        rc = STORE_NO_MEMORY;
     } else if (keep) {
         rc = offer_former(fs, buf_view(&file));
     }

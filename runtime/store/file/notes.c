@@ -589,8 +589,12 @@ static enum store_rc reseal_file(struct disk *disk, const char *dir, const char 
     enum store_rc rc = files_read(disk, path, SIZE_MAX / 4, &file);
     size_t len = rc == STORE_OK ? intact_frame(&file, FIRST_FRAME, &sum) : 0;
     uint8_t *sealed = len > KEY_AT ? file.ptr + FIRST_FRAME + KEY_AT : NULL;
-    if (sealed != NULL &&
-        keyring_open(keys, KEY_CONTEXT, slice_make(sealed, len - KEY_AT), &key, &foreign) == STORE_OK) {
+    enum store_rc opened =
+        sealed == NULL ? STORE_NO_KEY
+                       : keyring_open(keys, KEY_CONTEXT, slice_make(sealed, len - KEY_AT), &key, &foreign);
+    if (opened == STORE_NO_MEMORY)
+        rc = opened;
+    if (opened == STORE_OK) {
         crypt_kek(keys->key, account, KEY_CONTEXT, kek);
         if (crypt_key_file_size(key.cipher) != len - KEY_AT || !crypt_key_seal(&key, kek, sealed))
             rc = STORE_NO_MEMORY;

@@ -31,48 +31,50 @@ void crypt_kek(slice server_key, slice info, slice context, uint8_t kek[32])
 
 /* ---- AES-256-GCM with a 16-byte nonce ---- */
 
-/* Encrypts (or decrypts) in one go. `tag` is written (or checked). */
-static bool gcm(bool seal, const uint8_t key[32], const uint8_t *nonce, slice in, uint8_t *out,
-                uint8_t tag[CRYPT_TAG_SIZE])
+/* Encrypts and writes `tag`, or decrypts and checks it. Only the last step can find a wrong tag; the others
+ * fail when OpenSSL cannot allocate. */
+static enum store_rc gcm(bool seal, const uint8_t key[32], const uint8_t *nonce, slice in, uint8_t *out,
+                         uint8_t tag[CRYPT_TAG_SIZE])
 {
     if (in.len > INT_MAX)
-        return false;
+        return STORE_CORRUPT;
     EVP_CIPHER_CTX *c = EVP_CIPHER_CTX_new();
     int n = 0, more = 0;
     bool ok = c != NULL && EVP_CipherInit_ex(c, EVP_aes_256_gcm(), NULL, NULL, NULL, seal) == 1 &&
               EVP_CIPHER_CTX_ctrl(c, EVP_CTRL_AEAD_SET_IVLEN, AES_NONCE, NULL) == 1 &&
               EVP_CipherInit_ex(c, NULL, NULL, key, nonce, seal) == 1 &&
               (seal || EVP_CIPHER_CTX_ctrl(c, EVP_CTRL_AEAD_SET_TAG, CRYPT_TAG_SIZE, tag) == 1) &&
-              (in.len == 0 || EVP_CipherUpdate(c, out, &n, in.ptr, (int)in.len) == 1) &&
-              EVP_CipherFinal_ex(c, out + n, &more) == 1 &&
-              (!seal || EVP_CIPHER_CTX_ctrl(c, EVP_CTRL_AEAD_GET_TAG, CRYPT_TAG_SIZE, tag) == 1);
+              (in.len == 0 || EVP_CipherUpdate(c, out, &n, in.ptr, (int)in.len) == 1);
+    bool finished = ok && EVP_CipherFinal_ex(c, out + n, &more) == 1 &&
+                    (!seal || EVP_CIPHER_CTX_ctrl(c, EVP_CTRL_AEAD_GET_TAG, CRYPT_TAG_SIZE, tag) == 1);
     EVP_CIPHER_CTX_free(c);
-    return ok;
+    return finished ? STORE_OK : ok ? STORE_CORRUPT : STORE_NO_MEMORY;
 }
 
 static bool aead_seal(enum store_cipher cipher, const uint8_t key[32], const uint8_t *nonce, slice plain,
                       uint8_t *out)
 {
     if (cipher == STORE_CIPHER_AES)
-        return gcm(true, key, nonce, plain, out, out + plain.len);
+        return gcm(true, key, nonce, plain, out, out + plain.len) == STORE_OK;
     return crypto_aead_xchacha20poly1305_ietf_encrypt(out, NULL, plain.ptr, plain.len, NULL, 0, NULL, nonce,
                                                       key) == 0;
 }
 
 /* `sealed` is ciphertext and tag. */
-static bool aead_open(enum store_cipher cipher, const uint8_t key[32], const uint8_t *nonce, slice sealed,
-                      uint8_t *out)
+static enum store_rc aead_open(enum store_cipher cipher, const uint8_t key[32], const uint8_t *nonce,
+                               slice sealed, uint8_t *out)
 {
     if (sealed.len < CRYPT_TAG_SIZE)
-        return false;
+        return STORE_CORRUPT;
     size_t plain = sealed.len - CRYPT_TAG_SIZE;
     if (cipher == STORE_CIPHER_AES) {
         uint8_t tag[CRYPT_TAG_SIZE];
         memcpy(tag, sealed.ptr + plain, sizeof tag);
         return gcm(false, key, nonce, slice_first(sealed, plain), out, tag);
     }
-    return crypto_aead_xchacha20poly1305_ietf_decrypt(out, NULL, NULL, sealed.ptr, sealed.len, NULL, 0, nonce,
-                                                      key) == 0;
+    int rc = crypto_aead_xchacha20poly1305_ietf_decrypt(out, NULL, NULL, sealed.ptr, sealed.len, NULL, 0,
+                                                        nonce, key);
+    return rc == 0 ? STORE_OK : STORE_CORRUPT;
 }
 
 bool crypt_key_seal(const struct crypt_key *k, const uint8_t kek[32], uint8_t *file)
@@ -82,11 +84,11 @@ bool crypt_key_seal(const struct crypt_key *k, const uint8_t kek[32], uint8_t *f
     return aead_seal(k->cipher, kek, k->nonce, slice_make(k->seed, CRYPT_SEED_SIZE), file + nonce);
 }
 
-bool crypt_key_open(struct crypt_key *k, enum store_cipher cipher, const uint8_t kek[32], slice file)
+enum store_rc crypt_key_open(struct crypt_key *k, enum store_cipher cipher, const uint8_t kek[32], slice file)
 {
     size_t nonce = crypt_nonce_size(cipher);
     if (file.len != crypt_key_file_size(cipher))
-        return false;
+        return STORE_CORRUPT;
     *k = (struct crypt_key){.cipher = cipher};
     memcpy(k->nonce, file.ptr, nonce);
     return aead_open(cipher, kek, k->nonce, slice_from(file, nonce), k->seed);
@@ -112,7 +114,10 @@ bool crypt_open(const struct crypt_key *k, slice sealed, struct byte_buf *out)
         return false;
     size_t plain = sealed.len - n - CRYPT_TAG_SIZE;
     uint8_t *p = buf_room(out, plain + 1); /* never of size 0 */
-    if (p == NULL || !aead_open(k->cipher, k->seed, sealed.ptr, slice_from(sealed, n), p))
+    enum store_rc rc =
+        p == NULL ? STORE_NO_MEMORY : aead_open(k->cipher, k->seed, sealed.ptr, slice_from(sealed, n), p);
+    out->failed |= rc == STORE_NO_MEMORY;
+    if (rc != STORE_OK)
         return false;
     out->len += plain;
     return true;

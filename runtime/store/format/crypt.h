@@ -34,11 +34,12 @@ void crypt_kek(slice server_key, slice info, slice context, uint8_t kek[32]);
 
 /* Seal k->seed under the KEK: file gets crypt_key_file_size bytes. k->nonce is the nonce of the file. */
 bool crypt_key_seal(const struct crypt_key *k, const uint8_t kek[32], uint8_t *file);
-/* false when the bytes are not a key file of that cipher under that KEK. */
-bool crypt_key_open(struct crypt_key *k, enum store_cipher, const uint8_t kek[32], slice file);
+/* Returns STORE_CORRUPT if the bytes are not a key file of that cipher under that KEK, or STORE_NO_MEMORY. */
+enum store_rc crypt_key_open(struct crypt_key *k, enum store_cipher, const uint8_t kek[32], slice file);
 
 /* Metadata: append nonce || ciphertext || tag to out; or the opened plain text. `nonce` has crypt_nonce_size
- * random bytes. false: wrong key, damaged, or no memory. */
+ * random bytes. After false from crypt_open, out->failed tells an allocation failure from a wrong key or
+ * damage. */
 bool crypt_seal(const struct crypt_key *, const uint8_t *nonce, slice plain, struct byte_buf *out);
 bool crypt_open(const struct crypt_key *, slice sealed, struct byte_buf *out);
 

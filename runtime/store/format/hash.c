@@ -4,10 +4,10 @@
 
 #include <assert.h>
 #include <highwayhash/c_bindings.h>
-#include <openssl/sha.h>
+#include <sodium.h>
 #include <stdio.h>
 
-static struct hash_key key_of_digest(const uint8_t digest[SHA256_DIGEST_LENGTH])
+static struct hash_key key_of_digest(const uint8_t digest[crypto_hash_sha256_BYTES])
 {
     struct hash_key k;
     for (size_t i = 0; i < 4; i++)
@@ -15,10 +15,10 @@ static struct hash_key key_of_digest(const uint8_t digest[SHA256_DIGEST_LENGTH])
     return k;
 }
 
-/* SHA-256 of up to three pieces in a row. */
+/* Returns the SHA-256 of the joined parts. libsodium computes it, because OpenSSL allocates and can fail. */
 static struct hash_key key_of_parts(slice a, slice b, slice c)
 {
-    uint8_t joined[HASH_NAME_MAX], digest[SHA256_DIGEST_LENGTH];
+    uint8_t joined[HASH_NAME_MAX], digest[crypto_hash_sha256_BYTES];
     const slice parts[3] = {a, b, c};
     size_t len = 0;
     for (size_t i = 0; i < 3; i++) {
@@ -27,7 +27,7 @@ static struct hash_key key_of_parts(slice a, slice b, slice c)
             memcpy(joined + len, parts[i].ptr, parts[i].len);
         len += parts[i].len;
     }
-    SHA256(joined, len, digest);
+    crypto_hash_sha256(digest, joined, len);
     return key_of_digest(digest);
 }
 
@@ -72,8 +72,8 @@ void hash_hex(const struct hash_key *key, slice bytes, char hex[16])
 void hash_name8(slice name, char out[8])
 {
     static const char alphabet[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
-    uint8_t digest[SHA256_DIGEST_LENGTH];
-    SHA256(name.ptr == NULL ? (const uint8_t *)"" : name.ptr, name.len, digest);
+    uint8_t digest[crypto_hash_sha256_BYTES];
+    crypto_hash_sha256(digest, slice_ptr(name), name.len);
     for (size_t i = 0; i < 8; i++)
         out[i] = alphabet[digest[i] % 62];
 }

@@ -9,8 +9,12 @@
 
 static void test_only_the_chosen_server_fails(void)
 {
-    int64_t live = sim_alloc_live();
     struct cluster_rig r;
+    /* In a static program the count includes what the libraries allocate once and keep. */
+    rig_open(&r, 1, 3, "");
+    CU_ASSERT(rig_create(&r, 0, "\"num_replicas\":2"));
+    rig_close(&r);
+    int64_t live = sim_alloc_live();
     rig_open(&r, 1, 3, "");
     CU_ASSERT(sim_alloc_live() > live);
     rig_stop(&r, 2);

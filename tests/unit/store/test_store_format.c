@@ -498,12 +498,12 @@ static void open_keys(const char *kase, enum store_cipher cipher, const char *se
                   slice_str(json_text(json_get(k, "prf_context"))), kek);
         assert_hex(kek, sizeof kek, json_text(json_get(k, "kek")));
         struct crypt_key key;
-        CU_ASSERT_FATAL(crypt_key_open(&key, cipher, kek, slice_make(file, len)));
+        CU_ASSERT_EQUAL_FATAL(crypt_key_open(&key, cipher, kek, slice_make(file, len)), STORE_OK);
         assert_hex(key.seed, sizeof key.seed, json_text(json_get(k, "seed")));
         CU_ASSERT(crypt_key_seal(&key, kek, again));
         CU_ASSERT_EQUAL(memcmp(again, file, len), 0);
         kek[3] ^= 1;
-        CU_ASSERT(!crypt_key_open(&key, cipher, kek, slice_make(file, len)));
+        CU_ASSERT_EQUAL(crypt_key_open(&key, cipher, kek, slice_make(file, len)), STORE_CORRUPT);
         free(file);
         seen++;
     }
