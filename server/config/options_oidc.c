@@ -44,10 +44,11 @@ static struct codec_json_strings read_texts(struct opt_reader *r, const struct c
 static const struct cfg_entry *first_synonym(const struct opt_block *block, const struct cfg_map *map,
                                              const struct cfg_entry *e)
 {
-    const struct cfg_entry *first = map->first;
-    while (opt_key_index(block, first->key) != opt_key_index(block, e->key))
-        first = first->next;
-    return first;
+    for (const struct cfg_entry *other = map->first; other != NULL; other = other->next) {
+        if (opt_key_index(block, other->key) == opt_key_index(block, e->key))
+            return other;
+    }
+    return e;
 }
 
 /* Reports each repeated key in `v` and in the blocks within it. The language lets such a key replace the
