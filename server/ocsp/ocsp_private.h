@@ -67,8 +67,7 @@ bool peer_verifier_new(struct ocsp *o, enum tls_purpose purpose, const struct op
  * the invalid certificate `link` of its chain. `kind` must be static; `reason` is copied. */
 void ocsp_advise_reject(struct ocsp *o, const char *kind, X509 *peer, const char *reason);
 void ocsp_advise_invalid_link(struct ocsp *o, X509 *peer, X509 *link, const char *reason);
-/* Writes the certificate's fingerprint, which is its key in the cache. Returns false on allocation failure.
- */
+/* Writes the certificate's fingerprint, its key in the cache. Returns false on allocation failure. */
 bool ocsp_key(X509 *cert, char key[OCSP_KEY_CHARS + 1]);
 
 #endif

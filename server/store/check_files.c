@@ -60,13 +60,13 @@ static bool block_plain(struct check *c, uint32_t index, const char *name, struc
     if (!block_key(c, index, &key, &plain) || !msgs_path(c, name, path))
         return false;
     enum store_rc rc = files_read(c->tree->disk, path, FILE_MAX_BYTES, out);
+    if (rc == STORE_OK && !plain && !crypt_block(&key, 0, out->ptr, out->ptr, out->len))
+        rc = STORE_NO_MEMORY;
     if (rc != STORE_OK) {
         check_add(c, in_file(FINDING_DAMAGE, name), "cannot be read: %s", store_rc_text(rc));
         return false;
     }
     c->bytes += out->len;
-    if (!plain && !crypt_block(&key, 0, out->ptr, out->ptr, out->len))
-        return false;
     if (!envelope_is(buf_view(out)))
         return true;
     struct byte_buf packed = *out;

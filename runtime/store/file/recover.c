@@ -299,9 +299,10 @@ static enum store_rc check_last_block(struct file_store *fs)
         return key;
     if (key != STORE_OK)
         return fs_new_block(fs);
-    if (n < (ssize_t)sizeof head ||
-        (fs->encrypted && !b->plain_file && !crypt_block(&b->key, 0, head, head, sizeof head)))
+    if (n < (ssize_t)sizeof head)
         return STORE_OK;
+    if (fs->encrypted && !b->plain_file && !crypt_block(&b->key, 0, head, head, sizeof head))
+        return STORE_NO_MEMORY;
     b->compressed = memcmp(head, "cmp", 3) == 0;
     return b->compressed || b->plain_file || b->rekey ? fs_new_block(fs) : STORE_OK;
 }

@@ -1,6 +1,7 @@
 /* Fails each of OpenSSL's allocations in turn, while a server writes and recovers its store. No failure may
  * pass for a wrong checksum or a wrong key. sim_alloc.h cannot reach into a shared library. */
 #include "sim/cluster_rig.h"
+#include "sim/sim_disk.h"
 #include "sim/sim_heap.h"
 #include "unit.h"
 
@@ -141,8 +142,46 @@ static void test_a_start_destroys_nothing(void)
     }
 }
 
+/* Starts on a stream whose last block is compressed, because its successor is gone. Then publishes. */
+static bool append_with_failure(uint64_t n)
+{
+    static const char *const later_files[] = {RIG_STREAM_DIR "/msgs/2.blk", RIG_STREAM_DIR "/msgs/2.key",
+                                              RIG_STREAM_DIR "/msgs/index.db", RIG_STREAM_DIR "/blocks.db"};
+    rig_open(&rig, 1, 1, AES);
+    CU_ASSERT_FATAL(rig_create(&rig, 0, "\"compression\":\"s2\",\"max_bytes\":100000"));
+    CU_ASSERT_FATAL(rig_publish(&rig, 0, 1, 2, 1, 20000));
+    rig_run(&rig, 10 * RIG_SECOND);
+    rig_stop(&rig, 0);
+    struct disk *disk = sim_disk_base(sim_server_disk(rig.servers[0]));
+    for (size_t i = 0; i < sizeof later_files / sizeof later_files[0]; i++)
+        CU_ASSERT_EQUAL(disk_unlink(disk, later_files[i]), 0);
+    left = n;
+    bool started = rig_try_start(&rig, 0);
+    bool failed = end_failure(n);
+    bool stored = started && rig_expect(&rig, 0, "s.new", "three", "{\"stream\":\"S\",\"seq\":");
+    CU_ASSERT(stored || failed);
+    if (started)
+        rig_stop(&rig, 0);
+    rig_start(&rig, 0);
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.MSG.GET.S", "{\"seq\":1}", "bWVzc2FnZS0x"));
+    CU_ASSERT(!stored ||
+              rig_expect(&rig, 0, "$JS.API.STREAM.MSG.GET.S", "{\"last_by_subj\":\"s.new\"}", "dGhyZWU="));
+    rig_close(&rig);
+    return failed;
+}
+
+static void test_nothing_is_appended_to_a_compressed_block(void)
+{
+    prepare();
+    uint64_t n = 1;
+    while (append_with_failure(n))
+        n++;
+    CU_ASSERT(n > 10);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(test_what_is_written_can_be_read),
     UNIT_TEST(test_a_start_destroys_nothing),
+    UNIT_TEST(test_nothing_is_appended_to_a_compressed_block),
 };
 UNIT_MAIN("failed_crypto", tests)
