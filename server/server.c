@@ -179,14 +179,16 @@ static void run_lame_duck(struct net_task *task, struct net_loop *l)
 {
     struct server *s = CONTAINER_OF(task, struct control_task, task)->server;
     (void)l;
+    net_listener_close(s->listener);
+    websocket_server_close(s->websocket);
+    mqtt_server_pause(s->mqtt);
+    /* Scripts wait for this line, so it must already be true. */
+    log_inf(server_log(s), "Entering lame duck mode, stop accepting new clients");
     system_publish_lame_duck(s->system);
     if (s->fabric != NULL)
         fabric_lame_duck(s->fabric);
     if (s->jetstream != NULL)
         js_node_lame_duck(s->jetstream);
-    net_listener_close(s->listener);
-    websocket_server_close(s->websocket);
-    mqtt_server_pause(s->mqtt);
     s->duck.host = &s->host;
     s->duck.duration = s->options->lame_duck_duration_ns;
     s->duck.grace = s->options->lame_duck_grace_ns;
@@ -199,7 +201,6 @@ void server_lame_duck(struct server *s)
 {
     if (atomic_exchange(&s->host.lame_duck, true))
         return;
-    log_inf(server_log(s), "Entering lame duck mode, stop accepting new clients");
     s->duck_task = (struct control_task){.task = {.fn = run_lame_duck}, .server = s};
     net_post(&s->host.loops->loops[0], &s->duck_task.task);
 }
