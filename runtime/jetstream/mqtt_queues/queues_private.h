@@ -68,6 +68,7 @@ struct queue_reader {
     bool answered;       /* the session has been sent its ticket */
     uint32_t sent;       /* items at the front of the ring */
     uint64_t sent_bytes;
+    uint64_t sent_before; /* the queue's `newest_sent` when this ticket began */
     /* Messages that a limit took after they were sent count as dropped unless the last is acknowledged. */
     uint64_t in_doubt, last_in_doubt;
 };

@@ -259,6 +259,7 @@ static void open_queue(struct queues *t, const struct queue_spec *spec, slice to
         q->reader = (struct queue_reader){.link = link,
                                           .ticket = ++t->last_id,
                                           .credit = spec->credit,
+                                          .sent_before = q->newest_sent,
                                           .heard_at = t->now,
                                           .progress_at = progress_at};
     if (t->state == QUEUES_SERVING)
@@ -299,6 +300,8 @@ static void on_ack(struct queues *t, const struct stream_message *m)
         queue_pop(t, q);
         r->progress_at = t->now;
     }
+    if (ack.leaves && ack.unsent_from != 0 && ack.unsent_from <= q->newest_sent)
+        q->newest_sent = ack.unsent_from > r->sent_before ? ack.unsent_from - 1 : r->sent_before;
     if (ack.leaves)
         go_offline(t, q);
     else if (queue_messages(q) > r->sent)

@@ -122,6 +122,8 @@ void queue_ack_write(struct byte_buf *b, const struct queue_ack *a)
     buf_uv(b, a->credit.messages);
     buf_uv(b, a->credit.bytes);
     buf_u8(b, a->leaves);
+    if (a->unsent_from != 0)
+        buf_uv(b, a->unsent_from);
 }
 
 bool queue_ack_read(slice bytes, struct queue_ack *a)
@@ -135,6 +137,7 @@ bool queue_ack_read(slice bytes, struct queue_ack *a)
     a->credit.messages = take_uv(&r);
     a->credit.bytes = take_uv(&r);
     a->leaves = take_u8(&r) != 0;
+    a->unsent_from = reader_left(&r) > 0 ? take_uv(&r) : 0;
     return !r.bad;
 }
 

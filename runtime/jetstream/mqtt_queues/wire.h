@@ -6,7 +6,7 @@
  *   verb    body               reply, in JSON
  *   open    struct queue_spec  ticket, link, did_create, positions (in the order of the filters),
  *                              newest (the last message that waits, or 0), and
- *                              delivered.stream_seq, the newest message that this leader has sent
+ *                              delivered.stream_seq, the newest message that the client may have got
  *   ack     struct queue_ack   none
  *   delete  name [uv fence]    success
  *   sweep   name, uv fence     as delete, but a queue with a connected session stays
@@ -82,6 +82,9 @@ struct queue_ack {
     uint64_t floor; /* the session needs no delivered message up to this sequence any more */
     struct queue_credit credit;
     bool leaves;
+    /* The client of a session that leaves has got no delivery from this sequence on. 0: that is not known.
+     * Earlier releases neither send nor read it. */
+    uint64_t unsent_from;
 };
 
 /* The place of a write among those of its publisher: publishers.c. */

@@ -62,18 +62,34 @@ static uint64_t floor_of(const struct mqtt_session *s)
     return floor;
 }
 
+static bool is_reading(const struct mqtt_session *s)
+{
+    return s->reader != NULL && s->reader->state == MQTT_FEED_READY && s->reading.ticket != 0;
+}
+
+/* Returns the first sequence under this ticket that the session has not passed on, or 0 if it cannot tell. A
+ * close does not save an unchanged record, so the next login takes the DUP flags from the queue. */
+static uint64_t first_unsent(const struct mqtt_session *s)
+{
+    if (!is_reading(s))
+        return 0;
+    uint64_t first = s->reading.last + 1;
+    for (size_t i = 0; i < s->queue.heap.count; i++) {
+        const struct mqtt_entry *e = s->queue.heap.items[i];
+        if (e->source.feed == s->reader && e->source.seq < first)
+            first = e->source.seq;
+    }
+    return first;
+}
+
 static void send_ack(struct mqtt_session *s, uint64_t floor, bool leaves)
 {
     struct mqtt_reading *r = &s->reading;
     r->floor = floor;
     r->granted = leaves ? r->received : credit_of(s);
     mqtt_link_ack(s->account, s->loop,
-                  &(struct queue_ack){slice_str(s->hash), r->ticket, floor, r->granted, leaves});
-}
-
-static bool is_reading(const struct mqtt_session *s)
-{
-    return s->reader != NULL && s->reader->state == MQTT_FEED_READY && s->reading.ticket != 0;
+                  &(struct queue_ack){slice_str(s->hash), r->ticket, floor, r->granted, leaves,
+                                      leaves ? first_unsent(s) : 0});
 }
 
 /* Returns whether the session could more than double what the queue may still send. */
