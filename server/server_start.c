@@ -225,7 +225,8 @@ static uint16_t listen_for_clients(struct server *s)
 static void run_start(struct net_task *task, struct net_loop *l)
 {
     struct server *s = CONTAINER_OF(task, struct control_task, task)->server;
-    if (l->stopping || atomic_load(&s->failed)) /* A stop can come while streams are being loaded. */
+    /* A stop or lame duck mode can begin while streams are being loaded. */
+    if (l->stopping || atomic_load(&s->failed) || server_in_lame_duck(s))
         return;
     bool subscribed = system_start(s->system);
     ocsp_start(s->host.ocsp, l);

@@ -300,6 +300,7 @@ static void on_ack(struct queues *t, const struct stream_message *m)
         queue_pop(t, q);
         r->progress_at = t->now;
     }
+    /* What the client never got counts as not sent, unless it was also sent under an earlier ticket. */
     if (ack.leaves && ack.unsent_from != 0 && ack.unsent_from <= q->newest_sent)
         q->newest_sent = ack.unsent_from > r->sent_before ? ack.unsent_from - 1 : r->sent_before;
     if (ack.leaves)

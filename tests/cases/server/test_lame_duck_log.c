@@ -1,4 +1,5 @@
 /* Scripts wait for the log line of lame duck mode, so no listener may accept a client after that line. */
+#include "sim/sim_disk.h"
 #include "sim/sim_server.h"
 #include "unit.h"
 
@@ -36,7 +37,51 @@ static void the_line_waits_for_the_loop_that_accepts(void)
     free(text);
 }
 
+static void on_done(void *ended, int exit_code)
+{
+    CU_ASSERT_EQUAL(exit_code, 0);
+    *(bool *)ended = true;
+}
+
+static void expect_no_warning(void *ctx, enum log_level level, int64_t wall_ns, slice text)
+{
+    (void)ctx;
+    (void)wall_ns;
+    (void)text;
+    CU_ASSERT_EQUAL(level, LOG_INF);
+}
+
+/* The test starts this server itself, because sim_server_again waits for the client port. */
+static void a_start_opens_no_listener_afterwards(void)
+{
+    struct sim_server *other = sim_server_with_disk(1, 1, "listen: \"10.0.0.1:4223\"");
+    struct sim_env *process = sim_env_new(sim_server_host(other), sim_disk_base(sim_server_disk(other)));
+    struct env *env = sim_env_base(process);
+    bool ended = false;
+    char err[512];
+    const struct server_config c = {.env = env,
+                                    .log = log_new(env),
+                                    .options = sim_options_of(config),
+                                    .loops = 2,
+                                    .program = "midge",
+                                    .done = on_done,
+                                    .ctx = &ended};
+    CU_ASSERT_TRUE_FATAL(log_to_fn(c.log, expect_no_warning, NULL));
+    struct server *s = server_new(&c, err);
+    CU_ASSERT_PTR_NOT_NULL_FATAL(s);
+    server_start(s);
+    server_lame_duck(s);
+    sim_server_run(other, 10 * SECOND);
+    CU_ASSERT_TRUE(ended);
+    CU_ASSERT_EQUAL(server_port(s), 0);
+    server_free(s);
+    log_free(c.log);
+    sim_env_free(process);
+    sim_server_free(other);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(the_line_waits_for_the_loop_that_accepts),
+    UNIT_TEST(a_start_opens_no_listener_afterwards),
 };
 UNIT_MAIN("the log line of lame duck mode", tests)
