@@ -55,6 +55,7 @@ static bool move_back(struct consumer *c, uint64_t trusted, int64_t now)
             .kind = CONSUMER_ENTRY_SKIPPED, .stream = at, .count = trusted > 0 ? trusted : 1};
         written &= decide(c, &bound, now);
         (void)lasts_load(c, bound.count); /* find_next reports a failure */
+        count_restart(c);
     }
     return written && (beyond.a == 0 || remark(c, beyond, now));
 }

@@ -133,6 +133,7 @@ void consumer_stream_caught_up(struct consumer *c, int64_t now)
 {
     struct store_state st;
     uint64_t start;
+    follow_epochs(c, now); /* The new start belongs to the stream's present term. */
     store_state(c->stream->store, &st);
     if (!c->is_new || state_of(c)->delivered.consumer > 0 || c->config.opt_start_seq > 0 ||
         c->config.deliver_policy == DELIVER_ALL || st.last < c->next || st.last <= state_of(c)->lasts_through)
@@ -189,6 +190,8 @@ enum store_rc choose_start(struct consumer *c, int64_t now)
     const struct stream_epochs *epochs = &c->stream->epochs;
     if (rc != STORE_OK || epochs->group == 0 || epochs->log_term == 0 || c->config.direct)
         return rc;
-    return consumer_store_remark(
-        c->store, &(struct remark){REMARK_EPOCH, REMARK_ONLY, .a = epochs->log_term, .b = epochs->group});
+    /* `log_term` can be one turn behind the messages that the replica has applied. */
+    const uint64_t term = epochs->log_term > epochs->newest ? epochs->log_term : epochs->newest;
+    return consumer_store_remark(c->store,
+                                 &(struct remark){REMARK_EPOCH, REMARK_ONLY, .a = term, .b = epochs->group});
 }
