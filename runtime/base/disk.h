@@ -36,8 +36,12 @@ enum disk_open_flags {
 struct disk_stat {
     uint64_t size;    /* bytes */
     int64_t mtime_ns; /* Unix time */
+    int64_t ctime_ns; /* the last change of the content or the inode; no copy can preserve it */
     bool is_dir;
     uint64_t inode; /* with its device; 0 if the disk has none */
+    /* disk_stat sets this for a directory. A rename or a reboot keeps it, and a copy gets another. It is the
+     * birth time if the file system records that, because inode numbers are reused at once. 0: unknown. */
+    uint64_t identity;
 };
 
 struct disk;

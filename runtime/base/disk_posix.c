@@ -14,11 +14,11 @@
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
 #ifndef RWF_NOWAIT /* musl before 1.2.5 has no wrappers for these system calls */
-#include <sys/syscall.h>
 #define RWF_DSYNC                           0x2
 #define RWF_NOWAIT                          0x8
 #define OFFSET_HALVES(at)                   (long)(at), (long)((at) >> 32)
@@ -247,6 +247,7 @@ static int fill_stat(int rc, const struct stat *st, struct disk_stat *out)
     *out = (struct disk_stat){
         .size = (uint64_t)st->st_size,
         .mtime_ns = (int64_t)st->st_mtim.tv_sec * 1000000000 + st->st_mtim.tv_nsec,
+        .ctime_ns = (int64_t)st->st_ctim.tv_sec * 1000000000 + st->st_ctim.tv_nsec,
         .is_dir = S_ISDIR(st->st_mode),
         .inode = (uint64_t)st->st_ino ^ (uint64_t)st->st_dev << 32,
     };
@@ -259,12 +260,37 @@ static int posix_file_stat(struct disk_file *f, struct disk_stat *out)
     return fill_stat(fstat(fd_of(f), &st), &st, out);
 }
 
+/* The kernel's struct statx, which musl before 1.2.5 does not declare. */
+struct birth_stat {
+    uint32_t mask;
+    uint8_t before[76];
+    int64_t seconds;
+    uint32_t nanoseconds;
+    uint8_t after[164];
+};
+_Static_assert(sizeof(struct birth_stat) == 256, "the layout is the same on every architecture");
+#define BIRTH_MASK 0x800u
+
+/* Returns 0 if the file system has no birth time, or if a sandbox forbids the call. */
+static uint64_t birth_ns(const char *path)
+{
+    struct birth_stat b = {0};
+    if (syscall(SYS_statx, AT_FDCWD, path, 0, BIRTH_MASK, &b) != 0 || (b.mask & BIRTH_MASK) == 0)
+        return 0;
+    return (uint64_t)b.seconds * 1000 * MS + b.nanoseconds;
+}
+
 static int posix_stat(struct disk *d, const char *path, struct disk_stat *out)
 {
     blocking_call("stat");
     (void)d;
     struct stat st;
-    return fill_stat(stat(path, &st), &st, out);
+    int rc = fill_stat(stat(path, &st), &st, out);
+    if (rc == 0 && out->is_dir) {
+        uint64_t birth = birth_ns(path);
+        out->identity = birth != 0 ? birth : (uint64_t)st.st_ino;
+    }
+    return rc;
 }
 
 static int posix_rename(struct disk *d, const char *from, const char *to)

@@ -120,7 +120,9 @@ static bool put_path(char out[DISK_PATH_MAX], slice dir, const char *rest)
     return n > 0 && n < DISK_PATH_MAX;
 }
 
-bool basis_read(struct disk *d, const struct journal_entry *e, char path[DISK_PATH_MAX], uint64_t *number)
+/* Returns false if the edit replaces or removes no file that has a basis. */
+static bool read_version(struct disk *d, const struct journal_entry *e, char path[DISK_PATH_MAX],
+                         uint64_t *number)
 {
     const slice name = path_name(e->path);
     bool removes = e->kind == JOURNAL_REMOVE, replaces = journal_replaces(e);
@@ -141,4 +143,26 @@ bool basis_read(struct disk *d, const struct journal_entry *e, char path[DISK_PA
     return removes && path_number(name, ".blk") != 0 && path_is_in_group(e->path) &&
            put_path(path, storage_parent(storage_parent(e->path)), "/snapshots") &&
            basis_snapshots(d, path, number, &newest) == 0;
+}
+
+static uint64_t read_identity(struct disk *d, const char *dir)
+{
+    struct disk_stat st;
+    int rc = disk_stat(d, dir, &st);
+    return rc == -ENOENT ? BASIS_ABSENT : rc == 0 && st.identity != 0 ? st.identity : BASIS_UNKNOWN;
+}
+
+static void add_basis(struct journal *j, const char *path, uint64_t number)
+{
+    journal_add(j, &(struct journal_entry){.kind = JOURNAL_BASIS, .path = slice_str(path), .offset = number});
+}
+
+void basis_add(struct journal *j, struct disk *d, const struct journal_entry *e)
+{
+    char path[DISK_PATH_MAX];
+    uint64_t number;
+    if (read_version(d, e, path, &number))
+        add_basis(j, path, number);
+    if (e->kind == JOURNAL_REMOVE && e->offset > 0 && put_path(path, e->path, ""))
+        add_basis(j, path, read_identity(d, path));
 }

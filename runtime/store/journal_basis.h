@@ -6,6 +6,7 @@
  *
  *   the edit                                    path        number
  *   replaces meta.inf, or removes a directory   meta.inf    a hash of the file
+ *   removes a directory                         itself      its identity (base/disk.h)
  *   replaces o.log or blocks.db                 that file   the checksum of its first record
  *   removes a block of a Raft log               snapshots   the index of the oldest snapshot
  *
@@ -18,8 +19,8 @@
 #define BASIS_ABSENT  UINT64_C(0)
 #define BASIS_UNKNOWN UINT64_MAX /* The file could not be read, so a start must expect any version. */
 
-/* Returns false if the edit has no basis. Otherwise writes the path, and reads the number. */
-bool basis_read(struct disk *, const struct journal_entry *edit, char path[DISK_PATH_MAX], uint64_t *number);
+/* Reads the bases of an edit, and adds them to the journal's group. The edit must follow. */
+void basis_add(struct journal *, struct disk *, const struct journal_entry *edit);
 
 /* These return the number for a file with that content. */
 uint64_t basis_of_meta(slice content);

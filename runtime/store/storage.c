@@ -80,6 +80,7 @@ int storage_open(const struct storage_options *opt, struct storage **out)
     if (rc == 0) {
         journal_continue_after(st->journal, opt->last_generation);
         storage_drop_reserve(st); /* The replay may need the space. */
+        storage_sync_inherited(st);
         rc = storage_replay_edits(st);
     }
     if (rc == 0)
@@ -237,13 +238,9 @@ static bool can_journal(const struct storage_job *j)
 
 static void add_edits(struct storage *st, const struct storage_edits *l)
 {
-    char path[DISK_PATH_MAX];
     for (size_t i = 0; i < l->count; i++) {
         struct journal_entry e = l->items[i];
-        uint64_t version;
-        if (basis_read(st->opt.disk, &e, path, &version))
-            journal_add(st->journal, &(struct journal_entry){
-                                         .kind = JOURNAL_BASIS, .path = slice_str(path), .offset = version});
+        basis_add(st->journal, st->opt.disk, &e);
         e.continued = i + 1 < l->count;
         journal_add(st->journal, &e);
     }

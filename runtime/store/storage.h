@@ -35,6 +35,14 @@ enum storage_origin {
     STORAGE_COPIED,   /* They were copied while a server ran, and so are of different ages. */
 };
 
+/* The files that somebody else may have written without an fsync. storage_open fsyncs them. */
+enum storage_inherited {
+    INHERITED_NONE,
+    INHERITED_SINCE_STOP,    /* those whose ctime is after `synced_ns` */
+    INHERITED_SINCE_JOURNAL, /* those whose ctime is after the last write of the journal */
+    INHERITED_ALL,
+};
+
 struct storage_options {
     struct disk *disk;
     const char *dir;        /* folder of the journal; created when missing */
@@ -52,7 +60,13 @@ struct storage_options {
      * this with the misfits and the size of the journal. The function creates a directory for a copy of the
      * journal and writes its path, or leaves `dir` empty if no copy is wanted. Returns 0 or -errno. */
     int (*set_aside)(void *ctx, const struct misfits *, uint64_t bytes, char dir[DISK_PATH_MAX]);
-    void *set_aside_ctx;
+    /* If set, a start calls this for a directory that the journal removes, if it has a meta.inf and is not
+     * the one that was deleted. `path` is as the journal names it. The function moves the directory away, and
+     * returns 0 or -errno. */
+    int (*keep_directory)(void *ctx, slice path);
+    void *set_aside_ctx; /* of both */
+    enum storage_inherited inherited;
+    int64_t synced_ns;            /* with INHERITED_SINCE_STOP */
     uint64_t last_generation;     /* 0, or a generation of the journal that an earlier process has used */
     enum storage_origin origin;   /* what the caller knows already */
     struct env *env;              /* its wall clock dates the edits for that check; may be NULL */

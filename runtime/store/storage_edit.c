@@ -1,5 +1,6 @@
 /* Applies edits to their files, and makes those durable later (storage_edit.h). */
 #include "base/descriptors.h"
+#include "store/journal_basis.h"
 #include "store/meta_file.h"
 #include "store/path_lock.h"
 #include "store/storage_private.h"
@@ -473,8 +474,10 @@ int storage_edits_without_journal(struct storage *st, struct storage_job *j, int
     rc = remove_in_order(st, j);
     int logged = rc == 0 ? storage_ready_segment(st) : rc;
     if (logged == 0 && (logged = storage_edits_list(st, l)) == 0) {
-        for (size_t i = 0; i < l->count; i++)
+        for (size_t i = 0; i < l->count; i++) {
+            basis_add(st->journal, st->opt.disk, &l->items[i]);
             journal_add(st->journal, &l->items[i]);
+        }
         logged = journal_flush(st->journal);
         st->journal_broken = logged < 0;
     }

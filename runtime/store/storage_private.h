@@ -222,6 +222,12 @@ void storage_move_to_trash(struct storage *st, const char *dir);
 /* [bulk thread, if there is one] Unlinks one block. Returns false if there was nothing to do. */
 bool storage_empty_trash(struct storage *st);
 
+/* storage_inherited.c */
+/* Fsyncs the files and directories that the options name as inherited, and warns of a failure. */
+void storage_sync_inherited(struct storage *st);
+/* Fsyncs all files and directories below the journal's. Goes on after an error, and returns one. */
+int storage_sync_everything(struct storage *st);
+
 /* storage_replay.c */
 /* Repeats the edits of a leftover journal, and makes them durable. */
 int storage_replay_edits(struct storage *st);

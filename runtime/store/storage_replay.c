@@ -134,29 +134,6 @@ static int repeat(struct replay *r, const struct journal_entry *e)
     return rc < 0 ? rc : note_changed(r, e, slice_str(path));
 }
 
-/* Notes every file and directory. A directory that the server may not read, such as lost+found, has no edits.
- */
-/* NOLINTNEXTLINE(misc-no-recursion): DISK_PATH_MAX bounds the depth. */
-static int note_tree(struct replay *r, const char *dir)
-{
-    char path[DISK_PATH_MAX];
-    struct files_list l;
-    int rc = files_errno(files_list_dir(r->storage->opt.disk, dir, &l));
-    if (rc < 0)
-        return rc == -EACCES ? 0 : rc;
-    rc = name(&r->changed, slice_str(dir)) != NULL ? 0 : -ENOMEM;
-    for (size_t i = 0; rc == 0 && i < l.count; i++) {
-        if (!files_path(path, dir, l.names[i]))
-            rc = -ENAMETOOLONG;
-        else if (l.is_dir[i])
-            rc = note_tree(r, path);
-        else if (name(&r->changed, slice_str(path)) == NULL)
-            rc = -ENOMEM;
-    }
-    files_free_list(&l);
-    return rc;
-}
-
 static void *next_changed(void *ctx)
 {
     struct replay *r = ctx;
@@ -237,6 +214,33 @@ static int compare_with_files(struct storage *st, bool *counts)
     return may_be_foreign || skipped > 0 || st->opt.dry_run ? 0 : journal_secure_edits(st->journal);
 }
 
+/* Returns true if an earlier edit of the same group creates the directory that edits[i] removes. The storage
+ * has then read the basis before the directory existed. An entry without a path begins a group. */
+static bool is_created_in_group(const struct journal_entry *edits, size_t i)
+{
+    for (size_t k = i; k-- > 0 && edits[k].path.len > 0;) {
+        if (edits[k].kind == JOURNAL_MKDIR && slice_eq(edits[k].path, edits[i].path))
+            return true;
+    }
+    return false;
+}
+
+/* Returns true if edits[i] would remove a stream or consumer that is provably not the deleted one, such as a
+ * copy that an operator has put back. Releases up to 0.5.0 record no basis for the directory. */
+static bool removes_other_directory(struct storage *st, const struct journal_entry *edits, size_t i)
+{
+    char dir[DISK_PATH_MAX], meta[DISK_PATH_MAX];
+    struct disk_stat there;
+    if (i == 0 || edits[i].kind != JOURNAL_REMOVE || edits[i - 1].kind != JOURNAL_BASIS ||
+        !slice_eq(edits[i - 1].path, edits[i].path))
+        return false;
+    const uint64_t deleted = edits[i - 1].offset;
+    return deleted != BASIS_UNKNOWN && storage_full_path(st, edits[i].path, dir) &&
+           disk_stat(st->opt.disk, dir, &there) == 0 && there.identity != 0 && there.identity != deleted &&
+           files_path(meta, dir, "meta.inf") && disk_stat(st->opt.disk, meta, &there) != -ENOENT &&
+           !is_created_in_group(edits, i);
+}
+
 int storage_replay_edits(struct storage *st)
 {
     size_t count;
@@ -250,14 +254,18 @@ int storage_replay_edits(struct storage *st)
     int rc = counts == NULL ? -ENOMEM : choose(&r, edits, count, counts);
     if (rc == 0)
         rc = compare_with_files(st, counts);
+    for (size_t i = 0; rc == 0 && st->opt.keep_directory != NULL && i < count; i++) {
+        if (counts[i] && removes_other_directory(st, edits, i))
+            rc = st->opt.keep_directory(st->opt.set_aside_ctx, edits[i].path);
+    }
     for (size_t i = 0; rc == 0 && i < count; i++)
         rc = counts[i] ? repeat(&r, &edits[i]) : 0;
+    r.next = rc == 0 ? table_item_after(&r.changed, NULL) : NULL;
+    storage_in_parallel(st, &(struct storage_calls){next_changed, sync_changed, &r}, r.changed.count);
     /* After a kill the edits that follow the damage are only in the page cache, and their segment is about to
      * go. */
     if (rc == 0 && is_damaged && !st->opt.dry_run)
-        rc = note_tree(&r, st->dir);
-    r.next = rc == 0 ? table_item_after(&r.changed, NULL) : NULL;
-    storage_in_parallel(st, &(struct storage_calls){next_changed, sync_changed, &r}, r.changed.count);
+        rc = storage_sync_everything(st);
     free(counts);
     table_free_items(&r.later);
     table_free_items(&r.changed);

@@ -333,7 +333,8 @@ static int sim_sync(struct disk_file *base)
 
 static void fill_stat(const struct sim_node *n, struct disk_stat *out)
 {
-    *out = (struct disk_stat){.size = n->content.size, .mtime_ns = n->mtime_ns, .is_dir = n->is_dir};
+    *out = (struct disk_stat){
+        .size = n->content.size, .mtime_ns = n->mtime_ns, .ctime_ns = n->mtime_ns, .is_dir = n->is_dir};
 }
 
 static int sim_file_stat(struct disk_file *base, struct disk_stat *out)
@@ -373,6 +374,7 @@ static int sim_stat(struct disk *base, const char *path, struct disk_stat *out)
         return -ENOENT;
     fill_stat(at.node, out);
     out->inode = out->is_dir ? d->directory_inode : 0;
+    out->identity = out->is_dir ? at.node->number : 0;
     return 0;
 }
 

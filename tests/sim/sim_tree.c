@@ -25,6 +25,7 @@ struct sim_node *sim_node_new(struct sim_tree *t, bool is_dir, int64_t mtime_ns)
     struct sim_node *n = sim_alloc(sizeof *n);
     n->refs = 1;
     n->is_dir = is_dir;
+    n->number = ++t->created;
     n->mtime_ns = mtime_ns;
     n->prev = t->last;
     if (t->last != NULL)

@@ -24,6 +24,7 @@ struct sim_node {
     uint32_t refs; /* slots (now or remembered) and open files */
     uint32_t uses; /* of those: slots now and open files; without any it takes no space */
     bool is_dir;
+    uint64_t number; /* no other node of the tree has had it */
     int64_t mtime_ns;
     struct sim_content content; /* of a file */
     uint64_t reserved;          /* of a file: bytes set aside */
@@ -42,7 +43,8 @@ struct sim_entry {
 struct sim_tree {
     struct sim_node *root;
     struct sim_node *first, *last;
-    uint64_t used; /* bytes */
+    uint64_t used;    /* bytes */
+    uint64_t created; /* nodes */
     struct sim_name_op *pending;
     size_t pending_count, pending_cap;
 };

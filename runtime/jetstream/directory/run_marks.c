@@ -7,6 +7,7 @@
 
 #define RUNNING   "running"
 #define STOPPED   "stopped"
+#define MARKED    "marked"
 #define VERSION   1
 #define FILE_MAX  (UINT64_C(1) << 30)
 #define DEPTH_MAX 8
@@ -16,7 +17,7 @@ enum { HEAD = 1 + sizeof(uint64_t), ROW = 2 * sizeof(uint64_t) }; /* A row has a
 
 bool run_mark_is_named(const char *name)
 {
-    return strcmp(name, RUNNING) == 0 || strcmp(name, STOPPED) == 0;
+    return strcmp(name, RUNNING) == 0 || strcmp(name, STOPPED) == 0 || strcmp(name, MARKED) == 0;
 }
 
 /* ---- the files of the marks ---- */
@@ -50,17 +51,35 @@ static uint32_t staging_inode(const struct store_root *r)
     return root_path(r, path, ROOT_STAGING) && disk_stat(r->disk, path, &st) == 0 ? (uint32_t)st.inode : 0;
 }
 
+/* Returns 0 if it is unknown. */
+static int64_t ctime_of(const struct store_root *r, const char *name)
+{
+    char path[DISK_PATH_MAX];
+    struct disk_stat st;
+    return root_path(r, path, ROOT_STAGING "/%s", name) && disk_stat(r->disk, path, &st) == 0 ? st.ctime_ns
+                                                                                              : 0;
+}
+
+static int64_t ctime_if_original(const struct store_root *r, const char *name)
+{
+    bool exists = false;
+    uint64_t recorded = 0;
+    (void)read_mark(r, MARKED, &exists, &recorded, NULL); /* After a failure the mark counts as a copy. */
+    return exists && (int64_t)recorded == ctime_of(r, name) ? (int64_t)recorded : 0;
+}
+
 enum store_rc run_marks_read(const struct store_root *r, struct run_marks *m)
 {
     struct byte_buf row = {0};
     *m = (struct run_marks){0};
     enum store_rc rc = read_mark(r, RUNNING, &m->is_running, &m->running, &row);
     m->has_moved = row.len == ROW && get_u64(row.ptr) != staging_inode(r);
+    m->original_ns = ctime_if_original(r, m->is_running ? RUNNING : STOPPED);
     buf_free(&row);
     return rc == STORE_OK ? read_mark(r, STOPPED, &m->is_stopped, &m->stopped, &m->files) : rc;
 }
 
-static enum store_rc write_mark(const struct store_root *r, const char *name, uint64_t generation, slice rows)
+static enum store_rc write_file(const struct store_root *r, const char *name, uint64_t generation, slice rows)
 {
     char path[DISK_PATH_MAX];
     struct byte_buf file = {0};
@@ -74,6 +93,12 @@ static enum store_rc write_mark(const struct store_root *r, const char *name, ui
                            : files_replace(r->disk, path, buf_view(&file));
     buf_free(&file);
     return rc;
+}
+
+static enum store_rc write_mark(const struct store_root *r, const char *name, uint64_t generation, slice rows)
+{
+    enum store_rc rc = write_file(r, name, generation, rows);
+    return rc == STORE_OK ? write_file(r, MARKED, (uint64_t)ctime_of(r, name), SLICE_EMPTY) : rc;
 }
 
 enum store_rc run_mark_running(const struct store_root *r, uint64_t generation)

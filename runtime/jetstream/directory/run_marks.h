@@ -2,6 +2,7 @@
  *
  *   ROOT_STAGING/running   exists from a start to its clean stop, and has the run's first journal generation
  *   ROOT_STAGING/stopped   has the last generation of the last clean stop, and lists the store's files
+ *   ROOT_STAGING/marked    has the ctime of the later of the two, which a copy changes
  *
  * A server removes `running` durably before it writes `stopped`, and its next run has a later generation. So
  * a `stopped` that is no older than `running` proves two copies in one directory: one of the running server,
@@ -19,7 +20,9 @@
 struct run_marks {
     bool is_running, is_stopped; /* The mark exists and is intact. */
     uint64_t running, stopped;   /* generations */
-    bool has_moved;        /* `running` was written in a directory with another inode, so it is a copy. */
+    bool has_moved; /* `running` was written in a directory with another inode, so it is a copy. */
+    int64_t
+        original_ns; /* the ctime of `running`, or else of `stopped`; 0 unless that is known to be no copy */
     struct byte_buf files; /* the list of `stopped` */
 };
 

@@ -222,6 +222,14 @@ enum store_rc set_aside_messages(const struct store_root *r, const struct asset_
     return make_item(r, a, reason, held, now, id);
 }
 
+enum store_rc set_aside_in_place(const struct store_root *r, const char *path, int64_t now,
+                                 char kept[DISK_PATH_MAX])
+{
+    return snprintf(kept, DISK_PATH_MAX, "%s" SET_ASIDE_KEPT "%lld", path, (long long)now) < DISK_PATH_MAX
+               ? root_move(r, path, kept)
+               : STORE_INVALID;
+}
+
 static bool note_first_account(void *ctx, slice account, slice name)
 {
     char *first = ctx;

@@ -22,6 +22,10 @@ enum { SET_ASIDE_ID_MAX = 32 };
 /* The reasons of the items that set_aside_files creates. A stream can have the first one, too. */
 #define SET_ASIDE_LEFTOVER "leftover"
 #define SET_ASIDE_JOURNAL  "journal"
+/* The reason of a stream or consumer that the journal deletes, and whose directory is a copy. */
+#define SET_ASIDE_PUT_BACK "put_back"
+/* Follows the name of a directory that set_aside_in_place has renamed. */
+#define SET_ASIDE_KEPT ".kept-"
 
 /* A document. Without a `stream` the item holds files, or the Raft groups that were under the account. */
 struct set_aside_item {
@@ -56,6 +60,10 @@ enum store_rc set_aside(const struct store_root *, const struct asset_name *, co
  * first, so that a crash leaves the stream with all its messages or none. The note records its end. */
 enum store_rc set_aside_messages(const struct store_root *, const struct asset_name *, const char *reason,
                                  const struct store_state *, int64_t now, char id[SET_ASIDE_ID_MAX]);
+/* Gives a directory a name that no asset can have, if the disk has no room for an item. Writes the new path.
+ */
+enum store_rc set_aside_in_place(const struct store_root *, const char *path, int64_t now,
+                                 char kept[DISK_PATH_MAX]);
 /* Creates an item for files that are no stream or consumer, below one of the store's accounts. Writes its ID,
  * and the path of the directory in which the caller puts the files. */
 enum store_rc set_aside_files(const struct store_root *, const char *reason, uint64_t bytes, int64_t now,

@@ -1,6 +1,7 @@
 #include "jetstream/directory/store_run.h"
 
 #include "base/sync_exemption.h"
+#include "jetstream/config/document.h"
 #include "jetstream/directory/owner.h"
 #include "jetstream/directory/run_marks.h"
 #include "jetstream/directory/set_aside.h"
@@ -13,6 +14,7 @@
 
 #define LOGGED_MAX    10 /* findings */
 #define LEFTOVER_TEXT "is left over from a copy of the running server, and is set aside"
+#define PUT_BACK_TEXT "is a copy of a directory that the journal deletes, and a start sets it aside"
 #define UNFINISHED_TEXT                                                                                    \
     "mixes files of a running server and of its later clean stop, and lacks some of those. If the second " \
     "pass of a copy was interrupted, repeat it"
@@ -39,15 +41,24 @@ static void report(struct store_run *s, const struct copy_finding *f)
         warn(s, "JetStream: The store %s", f->text);
 }
 
+/* Reads ACCOUNT/streams/STREAM or ACCOUNT/streams/STREAM/obs/CONSUMER. Returns false for any other path. */
+static bool parse_asset(slice path, struct asset_name *a)
+{
+    const bool is_consumer = slice_eq_str(path_name(storage_parent(path)), "obs");
+    const slice stream = is_consumer ? storage_parent(storage_parent(path)) : path;
+    *a = (struct asset_name){.account = storage_parent(storage_parent(stream)),
+                             .stream = path_name(stream),
+                             .consumer = is_consumer ? path_name(path) : SLICE_EMPTY};
+    return slice_eq_str(path_name(storage_parent(stream)), "streams") && a->account.len > 0;
+}
+
 /* ---- leftovers ---- */
 
 /* Returns true with its name if the path is ACCOUNT/streams/STREAM, and that stream can be read. */
 static bool is_stream(const struct store_root *r, slice path, struct asset_name *a)
 {
     char meta[DISK_PATH_MAX];
-    const slice streams = storage_parent(path);
-    *a = (struct asset_name){.account = storage_parent(streams), .stream = path_name(path)};
-    return slice_eq_str(path_name(streams), "streams") && root_is_name(a->account) &&
+    return parse_asset(path, a) && a->consumer.len == 0 && root_is_name(a->account) &&
            a->stream.ptr[0] != '.' && root_path(r, meta, "%.*s/meta.inf", ROOT_TEXT(path)) &&
            root_has(r, meta);
 }
@@ -132,6 +143,10 @@ enum store_rc store_run_prepare(struct store_run *s)
     if (rc == STORE_OK && !is_overlaid && run_marks_prove_two_copies(&marks))
         report(s, &(struct copy_finding){.kind = COPY_JOURNAL_AHEAD, .text = UNFINISHED_TEXT});
     s->last_generation = marks.running > marks.stopped ? marks.running : marks.stopped;
+    s->synced_ns = marks.original_ns;
+    s->inherited = marks.original_ns == 0 ? INHERITED_ALL
+                   : marks.is_running     ? INHERITED_SINCE_JOURNAL
+                                          : INHERITED_SINCE_STOP;
     s->origin = STORAGE_IN_PLACE;
     /* A copy misses the segments that retire while it is made. */
     if (rc == STORE_OK && marks.is_running && !is_overlaid)
@@ -176,6 +191,47 @@ static int set_journal_aside(void *ctx, const struct misfits *m, uint64_t bytes,
     return files_errno(rc);
 }
 
+static void warn_of_put_back(const struct store_run *s, const struct asset_name *a, const char *id)
+{
+    struct codec_out command = js_out();
+    owner_put_command(&command, s->root, "restore");
+    owner_put_word(&command, slice_str(id));
+    warn(s,
+         "JetStream %s '%.*s > %.*s%s%.*s' is set aside, because it was deleted before the server ended, and "
+         "its directory is a copy that was put back. To bring it back, stop the server and run: %.*s",
+         a->consumer.len > 0 ? "consumer" : "stream", ROOT_TEXT(a->account), ROOT_TEXT(a->stream),
+         a->consumer.len > 0 ? " > " : "", ROOT_TEXT(a->consumer),
+         ROOT_TEXT(codec_out_ok(&command) ? codec_out_slice(&command) : slice_str(id)));
+    free(command.ptr);
+}
+
+/* The directory is not served, because a copy of the running server can have it from before the delete. A
+ * Raft group is left to the replay. If the directory cannot be moved at all, the start ends. */
+static int keep_put_back(void *ctx, slice path)
+{
+    struct store_run *s = ctx;
+    char id[SET_ASIDE_ID_MAX], dir[DISK_PATH_MAX], kept[DISK_PATH_MAX];
+    struct asset_name a;
+    if (!parse_asset(path, &a) || !root_asset_path(s->root, &a, dir))
+        return 0;
+    if (s->is_dry) {
+        report(s, &(struct copy_finding){COPY_LEFTOVER, path, PUT_BACK_TEXT});
+        return 0;
+    }
+    enum store_rc rc = set_aside(s->root, &a, SET_ASIDE_PUT_BACK, s->now, id);
+    if (rc == STORE_OK)
+        warn_of_put_back(s, &a, id);
+    else if (set_aside_in_place(s->root, dir, s->now, kept) == STORE_OK)
+        warn(
+            s,
+            "JetStream could not set aside \"%s\" (%s), which was deleted and then put back, and has renamed "
+            "it to \"%s\". To bring it back, stop the server and undo that",
+            dir, store_rc_text(rc), kept);
+    else
+        return files_errno(rc);
+    return 0;
+}
+
 void store_run_options(struct store_run *s, struct storage_options *o)
 {
     o->disk = s->root->disk;
@@ -183,7 +239,10 @@ void store_run_options(struct store_run *s, struct storage_options *o)
     o->dry_run = s->is_dry;
     o->witness = OWNER_FILE;
     o->set_aside = set_journal_aside;
+    o->keep_directory = keep_put_back;
     o->set_aside_ctx = s;
+    o->inherited = s->is_dry ? INHERITED_NONE : s->inherited;
+    o->synced_ns = s->synced_ns;
     o->last_generation = s->last_generation;
     o->origin = s->origin;
 }

@@ -2,6 +2,7 @@
  *
  *   store_run_prepare   sets aside the leftovers of an earlier copy (run_marks.h)
  *   storage_open        with store_run_options: sets aside a journal that does not fit (store/journal_fit.h)
+ *                       and a directory that was put back, and fsyncs the files that midge has not written
  *   store_run_begin     marks a server as running
  *   store_run_end       closes the storage, and lists the files
  *
@@ -37,6 +38,8 @@ struct store_run {
 
     uint64_t last_generation;
     enum storage_origin origin;
+    enum storage_inherited inherited;
+    int64_t synced_ns;
     size_t findings;
 };
 

@@ -55,8 +55,8 @@ static void test_second_process_is_refused(void)
     go_stop(&g, SIGTERM);
     CU_ASSERT_EQUAL(shell(out, "cd %s/jetstream && LC_ALL=C ls -A . .snap-staging", dir), 0);
     /* The owner's record lies where the Go server takes nothing for an account. */
-    CU_ASSERT_STRING_EQUAL(
-        out, ".:\n$G\n.snap-staging\n\n.snap-staging:\nknown-streams\nmidge.owner\nmidge.volume\nstopped\n");
+    CU_ASSERT_STRING_EQUAL(out, ".:\n$G\n.snap-staging\n\n.snap-staging:\nknown-streams\nmarked\nmidge."
+                                "owner\nmidge.volume\nstopped\n");
     end();
 }
 

@@ -187,7 +187,7 @@ static bool review_found(void *ctx, slice account, slice stream)
     struct js_clustered *c = ctx;
     const struct js_account *a = js_account_find(c->node, account);
     const struct asset_stream *s = meta_engine_stream(c->table, account, stream);
-    if (memmem(stream.ptr, stream.len, JS_REMOVAL_KEPT, sizeof JS_REMOVAL_KEPT - 1) != NULL)
+    if (memmem(stream.ptr, stream.len, SET_ASIDE_KEPT, sizeof SET_ASIDE_KEPT - 1) != NULL)
         log_wrn(c->node->options.log,
                 "JetStream does not use \"%s/%.*s/streams/%.*s\", which it could not set aside. Move or "
                 "remove it",

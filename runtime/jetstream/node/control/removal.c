@@ -40,9 +40,7 @@ static enum store_rc keep(struct js_node *n, const struct js_removal *r, const c
         reseal_item_or_log(&n->root, &item, n->options.log);
         return rc;
     }
-    if ((size_t)snprintf(beside, sizeof beside, "%s" JS_REMOVAL_KEPT "%lld", path, (long long)now) >=
-            sizeof beside ||
-        root_move(&n->root, path, beside) != STORE_OK)
+    if (set_aside_in_place(&n->root, path, now, beside) != STORE_OK)
         return rc;
     log_err(n->options.log,
             "JetStream could not set aside \"%s\" (%s), and has renamed it to \"%s\", because %s", path,

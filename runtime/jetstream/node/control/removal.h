@@ -16,9 +16,6 @@
 struct hosted_stream;
 struct js_node;
 
-/* A directory that could not be set aside stays beside its stream's, with this and a time after its name. */
-#define JS_REMOVAL_KEPT ".kept-"
-
 struct js_removal {
     enum js_removal_reason why;
     struct asset_name name;
