@@ -5,11 +5,13 @@
 #include "base/log_fields.h"
 #include "base/arena.h"
 #include "base/config_tree.h"
+#include "net/entropy.h"
 #include "net/env_uv.h"
 #include "server/config/flags.h"
 #include "server/heap/allocator.h"
 #include "server/process/host_setup.h"
 #include "server/process/log_open.h"
+#include "server/process/loop_count.h"
 #include "server/config/options_report.h"
 #include "server/process/processors.h"
 #include "server/server.h"
@@ -70,18 +72,6 @@ static int complain(slice text)
     tell(text);
     tell(SLICE_LIT("\n"));
     return 1;
-}
-
-static unsigned loop_count(struct log *log)
-{
-    const char *text = getenv("MIDGE_LOOPS");
-    const char *go =
-        getenv("GOMAXPROCS"); /* deployments of the Go server set it; Go ignores what is no number */
-    long procs = go != NULL ? strtol(go, NULL, 10) : 0;
-    long n = text != NULL ? strtol(text, NULL, 10) : procs > 0 ? procs : (long)processors_usable("");
-    if (n > NET_LOOPS_MAX)
-        log_inf(log, "Using %d loops, the limit of MIDGE_LOOPS, instead of %ld", NET_LOOPS_MAX, n);
-    return n < 1 ? 1 : n > NET_LOOPS_MAX ? NET_LOOPS_MAX : (unsigned)n;
 }
 
 /* The log still writes to stderr, whose reader expects JSON lines. */
@@ -345,7 +335,8 @@ static int serve(struct program *p, struct options *o)
     block_signals(&set);
     limit_memory(p);
     p->main_thread = pthread_self();
-    const unsigned loops = loop_count(p->log);
+    const unsigned loops = loop_count_of_program(p->log);
+    env_uv_on_idle(p->env, allocator_thread_idle);
     struct server_config config = {
         .env = p->env,
         .log = p->log,
@@ -392,7 +383,7 @@ static int start(struct program *p)
     struct options *o = load(p, false);
     if (o == NULL)
         return 1;
-    const char *wrong = options_check(o);
+    const char *wrong = entropy_is_available() ? options_check(o) : ENTROPY_MISSING;
     if (wrong != NULL) {
         complain(slice_str(wrong));
         options_free(o);

@@ -500,7 +500,7 @@ static bool make_loops(struct server *s, char *err)
     server_set_polling(s);
     s->host.loops = net_loops_new(s->config.env, &config, &rc);
     if (s->host.loops == NULL)
-        return server_fail(err, strerror(-rc));
+        return server_fail(err, net_loops_error(rc));
     memory_watch_start(&s->memory_watch, s->host.loops, s->config.log);
     s->listener = net_listener_new(s->host.loops, &server_client_listener, s);
     if (s->options->mqtt.l.port != 0 &&
@@ -569,7 +569,7 @@ bool server_open_jetstream(struct server *s, char *err)
                                             .served = s->host.loops};
     int rc = 0;
     if (net_workers(s->host.loops) == NULL && net_loops_new(s->config.env, &config, &rc) == NULL) {
-        snprintf(err, JETSTREAM_ERROR_MAX, "Can't start JetStream: %s", strerror(-rc));
+        snprintf(err, JETSTREAM_ERROR_MAX, "Can't start JetStream: %s", net_loops_error(rc));
         return false;
     }
     s->jetstream = jetstream_open(s->options, &s->host, server_has_peers, take_cluster_id, s, err);

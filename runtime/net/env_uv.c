@@ -4,6 +4,7 @@
 #include "base/blocking.h"
 #include "base/container_of.h"
 #include "net/busy_poll.h"
+#include "net/entropy.h"
 #include "net/job_pool.h"
 #include "net/wakeup.h"
 #include "base/descriptors.h"
@@ -22,7 +23,6 @@
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <sys/ioctl.h>
-#include <sys/random.h>
 #include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
@@ -33,6 +33,9 @@
 #define YIELDS_MAX   4
 #define YIELDS_NICE  10 /* a tenth of what a loop gets */
 #define MAX_DISCARDS 64 /* reads before a close, of 16 KiB each */
+
+/* A loop with fewer turns than this in a period is idle. Timers and heartbeats alone cause a few. */
+enum { IDLE_PERIOD_MS = 500, IDLE_TURNS = 100 };
 
 enum { COMPUTE_THREADS = 4, DISK_THREADS = 8 };
 
@@ -47,6 +50,7 @@ struct real_env {
     atomic_int yields;
     struct job_queue compute, disk, waits;
     struct busy_poll_seats pollers;
+    void (*on_idle)(void);
 };
 
 struct real_loop {
@@ -62,6 +66,8 @@ struct real_loop {
     uv_idle_t wake_again; /* active while a wake-up is pending that has not written to the eventfd */
     uv_timer_t timer;
     uv_prepare_t turn_end;
+    uv_timer_t idle_check;
+    unsigned turns; /* that have ended since `idle_check` was started */
     atomic_bool stopping;
     bool stopped;  /* `stop` has run */
     bool in_timer; /* the timer's handler runs */
@@ -109,19 +115,6 @@ static int64_t real_mono_ns(struct env *e)
     return read_clock(CLOCK_MONOTONIC);
 }
 
-static void fill_random(uint8_t *p, size_t len)
-{
-    while (len > 0) {
-        ssize_t n = getrandom(p, len, 0);
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n <= 0)
-            abort(); /* no entropy source: nothing that follows would be safe */
-        p += n;
-        len -= (size_t)n;
-    }
-}
-
 /* Few bytes come from what the thread has fetched before: each connection needs some three times. Nothing is
  * given twice, nor stays in memory. */
 static void real_random(struct env *e, void *buf, size_t len)
@@ -130,11 +123,11 @@ static void real_random(struct env *e, void *buf, size_t len)
     static _Thread_local size_t left;
     (void)e;
     if (len > sizeof ahead / 4) {
-        fill_random(buf, len);
+        entropy_fill(buf, len);
         return;
     }
     if (left < len) {
-        fill_random(ahead, sizeof ahead);
+        entropy_fill(ahead, sizeof ahead);
         left = sizeof ahead;
     }
     left -= len;
@@ -161,6 +154,7 @@ static void stop_now(struct real_loop *l)
     uv_close((uv_handle_t *)&l->wake_again, NULL);
     uv_close((uv_handle_t *)&l->timer, NULL);
     uv_close((uv_handle_t *)&l->turn_end, NULL);
+    uv_close((uv_handle_t *)&l->idle_check, NULL);
 }
 
 static void take_wakeup(struct real_loop *l)
@@ -195,6 +189,16 @@ static void on_timer(uv_timer_t *t)
     l->in_timer = false;
 }
 
+/* The turn of this timer itself does not start it again, so a loop without work sleeps on. */
+static void on_idle_check(uv_timer_t *t)
+{
+    struct real_loop *l = t->data;
+    bool is_idle = l->turns < IDLE_TURNS;
+    l->turns = is_idle ? 0 : 1;
+    if (is_idle)
+        l->env->on_idle();
+}
+
 /* libuv runs prepare handles right before it waits, which is the end of a turn. While an idle handle is
  * active, it only collects the events that are ready. */
 static void on_turn_end(uv_prepare_t *p)
@@ -202,6 +206,8 @@ static void on_turn_end(uv_prepare_t *p)
     struct real_loop *l = p->data;
     wakeup_note_awake(&l->wakeup);
     l->handler.turn_end(l->ctx);
+    if (l->turns++ == 1 && l->env->on_idle != NULL)
+        uv_timer_start(&l->idle_check, on_idle_check, IDLE_PERIOD_MS, 0);
     if (uv_backend_timeout(&l->uv) != 0)
         busy_poll(&l->busy_poll, &l->env->pollers, &l->wakeup, uv_backend_fd(&l->uv));
     if (!wakeup_may_sleep(&l->wakeup))
@@ -245,7 +251,7 @@ static int real_loop_new(struct env *e, const struct env_loop_handler *h, void *
         free(l);
         return rc;
     }
-    l->wake.data = l->wake_again.data = l->timer.data = l->turn_end.data = l;
+    l->wake.data = l->wake_again.data = l->timer.data = l->turn_end.data = l->idle_check.data = l;
     rc = wakeup_open(&l->wakeup);
     if (rc == 0)
         rc = uv_poll_init(&l->uv, &l->wake, l->wakeup.fd);
@@ -258,6 +264,7 @@ static int real_loop_new(struct env *e, const struct env_loop_handler *h, void *
     uv_poll_start(&l->wake, UV_READABLE, on_wake);
     uv_idle_init(&l->uv, &l->wake_again);
     uv_timer_init(&l->uv, &l->timer);
+    uv_timer_init(&l->uv, &l->idle_check);
     uv_prepare_init(&l->uv, &l->turn_end);
     uv_prepare_start(&l->turn_end, on_turn_end);
     *out = &l->base;
@@ -344,19 +351,23 @@ static int listening_socket(const struct env_addr *a, int backlog)
     return fd;
 }
 
-/* 0.0.0.0 means every address of the machine, those of IPv6 among them, as far as the system has any. */
+/* 0.0.0.0 and [::] both mean every address of the machine, those of IPv6 as far as the system has any. */
 static int listening_socket_for(const struct env_addr *a, int backlog)
 {
     const struct sockaddr_in *in4 = (const struct sockaddr_in *)&a->sa;
-    if (a->sa.ss_family == AF_INET && in4->sin_addr.s_addr == htonl(INADDR_ANY)) {
-        struct env_addr any = {.len = sizeof(struct sockaddr_in6)};
-        struct sockaddr_in6 *in6 = (struct sockaddr_in6 *)&any.sa;
-        *in6 = (struct sockaddr_in6){.sin6_family = AF_INET6, .sin6_port = in4->sin_port};
-        int fd = listening_socket(&any, backlog);
-        if (fd != -EAFNOSUPPORT && fd != -EADDRNOTAVAIL)
-            return fd;
-    }
-    return listening_socket(a, backlog);
+    const struct sockaddr_in6 *in6 = (const struct sockaddr_in6 *)&a->sa;
+    bool is_four = a->sa.ss_family == AF_INET;
+    if (is_four ? in4->sin_addr.s_addr != htonl(INADDR_ANY) : !IN6_IS_ADDR_UNSPECIFIED(&in6->sin6_addr))
+        return listening_socket(a, backlog);
+    const in_port_t port = is_four ? in4->sin_port : in6->sin6_port;
+    struct env_addr any = {.len = sizeof *in6};
+    *(struct sockaddr_in6 *)&any.sa = (struct sockaddr_in6){.sin6_family = AF_INET6, .sin6_port = port};
+    int fd = listening_socket(&any, backlog);
+    if (fd != -EAFNOSUPPORT && fd != -EADDRNOTAVAIL && fd != -EPROTONOSUPPORT)
+        return fd;
+    any.len = sizeof *in4;
+    *(struct sockaddr_in *)&any.sa = (struct sockaddr_in){.sin_family = AF_INET, .sin_port = port};
+    return listening_socket(&any, backlog);
 }
 
 static int real_listen(struct env_loop *l, const struct env_addr *a, int backlog, void (*acceptable)(void *),
@@ -923,6 +934,11 @@ void env_uv_set_pollers(struct env *e, unsigned count)
 {
     if (e->ops == &real_ops)
         atomic_store(&CONTAINER_OF(e, struct real_env, base)->pollers.limit, count);
+}
+
+void env_uv_on_idle(struct env *e, void (*fn)(void))
+{
+    CONTAINER_OF(e, struct real_env, base)->on_idle = fn;
 }
 
 void env_uv_free(struct env *e)

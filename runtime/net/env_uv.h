@@ -14,6 +14,10 @@ void env_uv_free(struct env *e);
  * nothing for an env of another kind. */
 void env_uv_set_pollers(struct env *e, unsigned count);
 
+/* Sets a function that a loop calls on its thread, within a second after it has run out of work, and again
+ * after each later piece of work. Call this before the first loop exists. */
+void env_uv_on_idle(struct env *e, void (*fn)(void));
+
 /* [any] Makes a pipe of a connected stream socket, which it owns from now on, also on failure. Returns 0 or
  * -errno. */
 int env_uv_adopt(int fd, struct env_pipe **out);

@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define RBUF_SIZE ((size_t)2 * NET_READ_SIZE)
 /* Of tasks that leave others behind, when the loops have ended: who waits longer waits for what ended, too.
@@ -360,6 +361,17 @@ struct net_loops *net_loops_new(struct env *env, const struct net_loops_config *
     if (config->served != NULL)
         atomic_store(&config->served->workers, g);
     return g;
+}
+
+const char *net_loops_error(int err)
+{
+    if (err == -EAGAIN)
+        return "could not create the thread of an event loop; raise the limit on threads, or lower "
+               "MIDGE_LOOPS";
+    if (err == -EMFILE || err == -ENFILE)
+        return "Too many open files for the event loops; raise the limit on descriptors, or lower "
+               "MIDGE_LOOPS";
+    return strerror(-err);
 }
 
 void net_conn_gone(struct net_loop *l)

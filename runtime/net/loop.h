@@ -92,6 +92,8 @@ struct net_loops {
 
 /* Start all loops: NULL and *err (-errno) on failure. */
 struct net_loops *net_loops_new(struct env *env, const struct net_loops_config *config, int *err);
+/* Returns a static text for that error, with the remedy if a limit of the process is the cause. */
+const char *net_loops_error(int err);
 /* The end, in three steps, so that groups which append to each other can end together. Not from a loop.
  * Stop: each connection is told NET_DOWN_SHUTDOWN; a loop ends when its last one has closed, so nothing is
  * cut in the middle of a message by a peer that reads. Join: wait for that. Free: when all that could reach

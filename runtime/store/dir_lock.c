@@ -2,7 +2,8 @@
 
 #include "store/files.h"
 
-/* Opens the path and locks it. Returns 0 with *out NULL if the file system cannot lock it. */
+/* Opens the path and locks it. Returns 0 with *out NULL if the file system cannot lock it, or a system call
+ * filter refuses. */
 static int open_locked(struct disk *d, const char *path, int flags, struct disk_file **out)
 {
     struct disk_file *f;
@@ -14,7 +15,8 @@ static int open_locked(struct disk *d, const char *path, int flags, struct disk_
         *out = f;
     else
         disk_close(f);
-    bool unsupported = rc == -ENOLCK || rc == -ENOSYS || rc == -EOPNOTSUPP || rc == -EINVAL || rc == -EBADF;
+    bool unsupported = rc == -ENOLCK || rc == -ENOSYS || rc == -EOPNOTSUPP || rc == -EINVAL || rc == -EBADF ||
+                       rc == -EPERM || rc == -EACCES;
     return unsupported ? 0 : rc;
 }
 

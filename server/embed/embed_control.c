@@ -5,6 +5,7 @@
 #include "net/env_uv.h"
 #include "server/embed/embed_config.h"
 #include "server/embed/embed_log.h"
+#include "server/process/loop_count.h"
 #include "server/process/processors.h"
 #include "server/wiring/settings.h"
 
@@ -167,7 +168,8 @@ static void serve(struct run *r)
 
 static unsigned loop_count(const struct midge_server *s)
 {
-    unsigned count = s->loops > 0 ? s->loops : processors_usable("");
+    unsigned count =
+        s->loops > 0 ? s->loops : loop_count_within(processors_usable(""), process_limits(), NULL);
     return count < EMBED_LOOPS_MAX ? count : EMBED_LOOPS_MAX;
 }
 

@@ -14,6 +14,9 @@ void allocator_start(void);
 /* Call every ALLOCATOR_TICK_S seconds. It may return free pages to the operating system. */
 void allocator_tick(void);
 
+/* [any thread] Gives up the free memory that the calling thread keeps for itself. */
+void allocator_thread_idle(void);
+
 /* [any thread] Returns all free pages to the operating system now. */
 void allocator_reclaim(void);
 

@@ -34,6 +34,12 @@ void allocator_tick(void)
         (void)mallctl(ARENA_CALL(MALLCTL_ARENAS_ALL, "decay"), NULL, NULL, NULL, 0);
 }
 
+/* A thread's cache holds up to a few MiB, and shrinks only while that thread allocates. */
+void allocator_thread_idle(void)
+{
+    (void)mallctl("thread.tcache.flush", NULL, NULL, NULL, 0);
+}
+
 void allocator_reclaim(void)
 {
     (void)mallctl(ARENA_CALL(MALLCTL_ARENAS_ALL, "purge"), NULL, NULL, NULL, 0);

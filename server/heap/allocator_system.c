@@ -7,6 +7,11 @@
 #include <stdlib.h>
 #include <time.h>
 
+/* No C library keeps much for a thread. */
+void allocator_thread_idle(void)
+{
+}
+
 #ifdef __GLIBC__
 #include <malloc.h>
 

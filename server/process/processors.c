@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #define PATH_SIZE  4096
@@ -132,9 +133,9 @@ unsigned processors_for_polling(const char *root)
     return pollers < MOST ? pollers : MOST;
 }
 
-/* ---- memory ---- */
+/* ---- threads and memory ---- */
 
-static double bytes_in(const char *folder, const char *file)
+static double limit_in(const char *folder, const char *file)
 {
     char path[PATH_SIZE], line[64];
     if (snprintf(path, sizeof path, "%s/%s", folder, file) >= PATH_SIZE)
@@ -146,7 +147,7 @@ static double bytes_in(const char *folder, const char *file)
 
 static double memory_of(const char *folder)
 {
-    double max = bytes_in(folder, "memory.max"), high = bytes_in(folder, "memory.high");
+    double max = limit_in(folder, "memory.max"), high = limit_in(folder, "memory.high");
     return high < max ? high : max;
 }
 
@@ -155,7 +156,7 @@ static double old_memory_of(const char *folder)
 {
     static const char key[] = "hierarchical_memory_limit ";
     char path[PATH_SIZE], line[128];
-    double least = bytes_in(folder, "memory.limit_in_bytes");
+    double least = limit_in(folder, "memory.limit_in_bytes");
     FILE *f = snprintf(path, sizeof path, "%s/memory.stat", folder) < PATH_SIZE ? fopen(path, "re") : NULL;
     while (f != NULL && fgets(line, sizeof line, f) != NULL) {
         double bytes = strncmp(line, key, sizeof key - 1) == 0 ? strtod(line + sizeof key - 1, NULL) : 0;
@@ -185,6 +186,19 @@ int64_t memory_limit_of_environment(void)
 static int64_t lower_limit(int64_t a, int64_t b)
 {
     return a == 0 || (b > 0 && b < a) ? b : a;
+}
+
+static double tasks_of(const char *folder)
+{
+    return limit_in(folder, "pids.max");
+}
+
+int64_t thread_limit(const char *root)
+{
+    struct rlimit r;
+    double granted = cgroup_limit(root, "pids", tasks_of, tasks_of);
+    return lower_limit(granted < NO_LIMIT ? (int64_t)granted : 0,
+                       getrlimit(RLIMIT_NPROC, &r) == 0 && r.rlim_cur < INT64_MAX ? (int64_t)r.rlim_cur : 0);
 }
 
 static int64_t granted_memory(const char *root)

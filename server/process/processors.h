@@ -1,5 +1,5 @@
-/* processors.h: finds how many processors and how much memory this process may use. Any thread may call the
- * functions. */
+/* processors.h: finds how many processors and threads and how much memory this process may use. Any thread
+ * may call the functions. */
 #ifndef SERVER_PROCESSORS_H
 #define SERVER_PROCESSORS_H
 
@@ -18,6 +18,9 @@ unsigned processors_usable(const char *root);
 /* Returns how many loops may poll at once (net/busy_poll.h). That is none on one processor or under a CPU
  * quota below two, and at most four. Polling takes at most half of a quota. */
 unsigned processors_for_polling(const char *root);
+
+/* Returns the lower of RLIMIT_NPROC and the control groups' limit on tasks; 0 without either. */
+int64_t thread_limit(const char *root);
 
 /* Returns GOMEMLIMIT in bytes ("512MiB"), or 0 if it is unset, "off" or malformed. */
 int64_t memory_limit_of_environment(void);

@@ -1,8 +1,8 @@
 /* bench: what a disk gives a store, in a folder that is removed again. */
+#include "net/entropy.h"
 #include "server/store/tool.h"
 
 #include <stdlib.h>
-#include <sys/random.h>
 #include <time.h>
 
 static double seconds(void)
@@ -15,8 +15,7 @@ static double seconds(void)
 static void fill(void *ctx, void *buf, size_t len)
 {
     (void)ctx;
-    if (getrandom(buf, len, 0) != (ssize_t)len)
-        abort();
+    entropy_fill(buf, len);
 }
 
 struct run {

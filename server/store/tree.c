@@ -1,4 +1,5 @@
 #include "server/store/tree.h"
+#include "net/entropy.h"
 #include "base/terminal_text.h"
 #include "base/timestamp.h"
 #include "tier/stored.h"
@@ -7,7 +8,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/random.h>
 #include <time.h>
 
 /* ---- the directory ---- */
@@ -15,8 +15,7 @@
 void tree_random(void *ctx, void *buf, size_t len)
 {
     (void)ctx;
-    if (getrandom(buf, len, 0) != (ssize_t)len)
-        abort(); /* a kernel that gives no random bytes cannot be helped */
+    entropy_fill(buf, len);
 }
 
 static int by_place(const void *a, const void *b)

@@ -33,7 +33,7 @@ foreach(test mosquitto browser)
     midge_client_test(${test} node tests/clients/${test}.mjs)
 endforeach()
 foreach(test accounts backup buckets callout commands dashboard differences guards keys keys_guards loops monitoring mqtt ocsp oidc origin
-             pipeline replace resolvers rolling sourcing streams system_replies watching)
+             many_loops pipeline replace resolvers rolling sourcing streams system_replies watching)
     midge_client_test(js_${test} node tests/clients/${test}.mjs)
 endforeach()
 midge_client_test(js_healthy node tests/clients/healthy.mjs 3)

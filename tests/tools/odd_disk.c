@@ -1,10 +1,17 @@
 /* Preloaded into the server by test_start.sh: a file system with 4,096,000,000 bytes free for users, which
- * cannot fsync a directory. DIRECTORY_ERROR=EIO makes that a real failure. */
+ * cannot fsync a directory. DIRECTORY_ERROR=EIO makes that a real failure. With REFUSES_CALLS in the
+ * environment, the kernel has no IPv6, and a filter refuses the optional system calls. */
 #include <errno.h>
+#include <fcntl.h>
+#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
+#include <sys/random.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 int statvfs(const char *path, struct statvfs *out)
@@ -22,4 +29,35 @@ int fsync(int fd)
     const char *error = getenv("DIRECTORY_ERROR");
     errno = error != NULL && strcmp(error, "EIO") == 0 ? EIO : EINVAL;
     return -1;
+}
+
+static bool refuses(int error)
+{
+    if (getenv("REFUSES_CALLS") == NULL)
+        return false;
+    errno = error;
+    return true;
+}
+
+ssize_t getrandom(void *buf, size_t len, unsigned flags)
+{
+    return refuses(ENOSYS) ? -1 : syscall(SYS_getrandom, buf, len, flags);
+}
+
+/* No test needs the space. */
+int fallocate(int fd, int mode, off_t offset, off_t len)
+{
+    (void)fd, (void)mode, (void)offset, (void)len;
+    return refuses(EPERM) ? -1 : 0;
+}
+
+int flock(int fd, int operation)
+{
+    return refuses(EPERM) ? -1 : (int)syscall(SYS_flock, fd, operation);
+}
+
+int socket(int domain, int type, int protocol)
+{
+    return domain == AF_INET6 && refuses(EAFNOSUPPORT) ? -1
+                                                       : (int)syscall(SYS_socket, domain, type, protocol);
 }

@@ -24,13 +24,17 @@ has_loops() { # has_loops COUNT VARIABLE=VALUE...
 check 'GOMAXPROCS=1 gives one loop' has_loops 1 GOMAXPROCS=1
 check 'GOMAXPROCS=5 gives five loops' has_loops 5 GOMAXPROCS=5
 check 'MIDGE_LOOPS overrides GOMAXPROCS' has_loops 3 GOMAXPROCS=5 MIDGE_LOOPS=3
+check 'loops fit the limit on memory' has_loops 4 GOMAXPROCS=64 GOMEMLIMIT=64MiB
+check 'the log says so' grep -q 'Using 4 loops instead of 64, to fit the limit of 64 MiB of memory' "$work/log"
+check 'loops fit the limit on descriptors' has_loops 3 GOMAXPROCS=64 prlimit --nofile=256
+check 'MIDGE_LOOPS overrides the limits' has_loops 6 MIDGE_LOOPS=6 GOMEMLIMIT=64MiB
 
-start_on_odd_disk() { # start_on_odd_disk DIRECTORY_ERROR
+start_on_odd_disk() { # start_on_odd_disk DIRECTORY_ERROR [ADDRESS]
     rm -f "$work/log"
-    DIRECTORY_ERROR=$1 LD_PRELOAD=$library "$build/midge" -a 127.0.0.1 -p -1 -js -sd "$work/$1" >"$work/log" 2>&1 &
+    DIRECTORY_ERROR=$1 LD_PRELOAD=$library "$build/midge" -a "${2:-127.0.0.1}" -p -1 -js -sd "$work/$1" >"$work/log" 2>&1 &
     pids+=($!)
     wait_for 'Server is ready|\[FTL\]' "$work/log" >/dev/null
-    port=$(sed -n 's/.*Listening for client connections on 127.0.0.1:\([0-9]*\).*/\1/p' "$work/log")
+    port=$(sed -n 's/.*Listening for client connections on .*:\([0-9]*\).*/\1/p' "$work/log")
 }
 
 # shellcheck disable=SC2317 # called through check
@@ -50,6 +54,14 @@ check 'a stream of 75 % of the free disk is created' answers "\$JS.API.STREAM.CR
 check 'a publish is acknowledged' answers s x '"seq":1'
 stop_all
 
+REFUSES_CALLS=1 start_on_odd_disk refused ::
+check 'the server starts without getrandom, flock and IPv6' grep -q 'Server is ready' "$work/log"
+open_client 3 "$port"
+say 3 'CONNECT {"verbose":false}\r\nSUB reply 1\r\n'
+check 'it creates a stream' answers "\$JS.API.STREAM.CREATE.S" "$(create 1000)" did_create
+check 'it stores a message without fallocate' answers s x '"seq":1'
+stop_all
+
 # shellcheck disable=SC2317 # called through check
 fails_with() { # fails_with TEXT COMMAND...
     local text=$1
@@ -57,6 +69,8 @@ fails_with() { # fails_with TEXT COMMAND...
     timeout 20 "$@" >"$work/out" 2>&1
     { [ $? = 1 ] && grep -qF -- "$text" "$work/out"; } || { cat "$work/out" && false; }
 }
+check 'a start that runs out of descriptors names MIDGE_LOOPS' \
+    fails_with 'lower MIDGE_LOOPS' env MIDGE_LOOPS=64 prlimit --nofile=64 "$build/midge" -a 127.0.0.1 -p -1
 store=$work/EINVAL
 echo '{"member":true,"server":"n1","cluster":"east"}' >"$store/jetstream/.snap-staging/midge.owner"
 check "a single server refuses a member's store" \

@@ -41,7 +41,8 @@ static enum store_rc reserve(struct block *b, uint64_t need)
         want = need;
         rc = storage_file_reserve(b->file, want);
     }
-    if (rc == -EOPNOTSUPP || rc == -ENOSYS) { /* a file system without: its writes will tell */
+    /* The file system lacks the call, or a filter refuses it. The writes report any real error. */
+    if (rc == -EOPNOTSUPP || rc == -ENOSYS || rc == -EINVAL || rc == -EPERM || rc == -EACCES) {
         want = UINT64_MAX;
         rc = 0;
     }

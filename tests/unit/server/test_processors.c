@@ -62,6 +62,16 @@ static void test_quota_of_version_1(void)
     CU_ASSERT_EQUAL(processors_usable(folder), 1);
 }
 
+static void test_threads(void)
+{
+    put("/proc/self/cgroup", "0::/pod\n");
+    put("/sys/fs/cgroup/pod/pids.max", "max\n");
+    const int64_t of_user = thread_limit(folder);
+    CU_ASSERT(of_user == 0 || of_user > 20);
+    put("/sys/fs/cgroup/pod/pids.max", "20\n");
+    CU_ASSERT_EQUAL(thread_limit(folder), 20);
+}
+
 static void test_affinity(void)
 {
     cpu_set_t before, one;
@@ -124,6 +134,7 @@ static const struct unit_test tests[] = {UNIT_TEST(test_memory),
                                          UNIT_TEST(test_quota),
                                          UNIT_TEST(test_polling_needs_two_processors),
                                          UNIT_TEST(test_quota_of_version_1),
+                                         UNIT_TEST(test_threads),
                                          UNIT_TEST(test_affinity)};
 
 UNIT_ENTRY(argc, argv)

@@ -114,7 +114,7 @@ bool js_writer_open(struct js_writer *w, const struct js_node_options *o, char e
                                  .help = alone ? write_now : NULL};
     w->loops = net_loops_new(o->env, &config, &rc);
     if (w->loops == NULL) {
-        snprintf(err, 256, "%s", strerror(-rc));
+        snprintf(err, 256, "%s", net_loops_error(rc));
         return false;
     }
     w->groups = (struct js_storage_thread){.loop = &w->loops->loops[0], .run.fn = run_groups};
