@@ -758,6 +758,8 @@ int raft_files_draft_snapshot(const struct raft_files *f, const struct raft_snap
 {
     size_t peers = 10 + s->peers.count * sizeof *s->peers.ids;
     size_t len = 20 + peers + s->data.len + STORE_SUM_SIZE;
+    if (len > FILE_MAX) /* It could not be read again, and the log would be gone. */
+        return -EFBIG;
     uint8_t *bytes = malloc(len);
     if (bytes == NULL)
         return -ENOMEM;

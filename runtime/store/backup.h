@@ -14,8 +14,11 @@
 #include "store/consumer/consumer_state.h"
 #include "store/file_store.h"
 
-#define BACKUP_PIECE     (1u << 20)  /* archive bytes in a piece, about */
-#define BACKUP_ENTRY_MAX (64u << 20) /* largest entry that is read */
+#define BACKUP_PIECE (1u << 20) /* archive bytes in a piece, about */
+/* The limits of the writer and the reader, in bytes. A document is state.json or a consumer, which has about
+ * 61 bytes for each pending message. */
+#define BACKUP_ENTRY_MAX    (64u << 20) /* a message or an amendment */
+#define BACKUP_DOCUMENT_MAX (1u << 30)
 
 /* ---- writing ---- */
 
@@ -47,8 +50,10 @@ static inline uint64_t backup_amend_every(const struct store_state *announced)
 /* Continues on the store that holds the same messages now, because the stream may get a tier meanwhile. */
 void backup_set_store(struct backup *, struct store *);
 /* Appends the next piece to `out`, and sets *end after the last one. Returns STORE_TOO_MANY if the store
- * changes faster than the backup follows. */
+ * changes faster than the backup follows, and STORE_TOO_LARGE if a document exceeds its limit. */
 enum store_rc backup_next(struct backup *, struct byte_buf *out, bool *end);
+/* Returns a text that names that document, its size and the limit; or NULL. It is valid until backup_free. */
+const char *backup_why(const struct backup *);
 void backup_free(struct backup *);
 
 /* ---- restoring ---- */

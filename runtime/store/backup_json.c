@@ -97,13 +97,20 @@ static void put_position(struct byte_buf *out, const char *key, struct consumer_
     put_text(out, text);
 }
 
+/* Appends zeros to a sequence until it has 19 digits, as the highest has. */
+static uint64_t left_aligned(uint64_t seq)
+{
+    while (seq > 0 && seq < UINT64_C(1000000000000000000))
+        seq *= 10;
+    return seq;
+}
+
 /* Go sorts the keys of a map as texts. */
 static int by_text(const void *a, const void *b)
 {
-    char x[24], y[24];
-    snprintf(x, sizeof x, "%llu", (unsigned long long)((const struct seqmap_entry *)a)->key);
-    snprintf(y, sizeof y, "%llu", (unsigned long long)((const struct seqmap_entry *)b)->key);
-    return strcmp(x, y);
+    uint64_t x = ((const struct seqmap_entry *)a)->key, y = ((const struct seqmap_entry *)b)->key;
+    uint64_t left = left_aligned(x), right = left_aligned(y);
+    return left != right ? (left > right) - (left < right) : (x > y) - (x < y);
 }
 
 static void put_map(struct byte_buf *out, const char *key, const struct seqmap *map, uint64_t last,

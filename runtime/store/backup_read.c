@@ -84,8 +84,19 @@ static enum store_rc take_entry(struct backup_reader *r, const struct store_msg 
                : STORE_OK;
 }
 
+bool backup_entry_fits(slice name, uint64_t seq, uint64_t size, char why[BACKUP_WHY_MAX])
+{
+    unsigned limit = seq == 0 ? BACKUP_DOCUMENT_MAX : BACKUP_ENTRY_MAX;
+    if (size <= limit)
+        return true;
+    name = slice_first(backup_is_subject(name) ? name : SLICE_EMPTY, 150);
+    snprintf(why, BACKUP_WHY_MAX, "archive entry \"%.*s\" too large: it has %llu bytes, and the limit is %u",
+             (int)name.len, (const char *)slice_ptr(name), (unsigned long long)size, limit);
+    return false;
+}
+
 /* Reads the entry at the front. Sets *size to 0 if it is not complete yet. */
-static enum store_rc read_entry(slice in, struct store_msg *e, size_t *size)
+static enum store_rc read_entry(struct backup_reader *r, slice in, struct store_msg *e, size_t *size)
 {
     struct byte_reader b = byte_reader_of(in);
     uint64_t name = take_uv(&b);
@@ -94,13 +105,16 @@ static enum store_rc read_entry(slice in, struct store_msg *e, size_t *size)
     uint64_t hdr = take_uv(&b), data = take_uv(&b);
     *size = 0;
     if (b.bad)
-        return in.len < (size_t)5 * UV_MAX_BYTES ? STORE_OK : STORE_CORRUPT;
-    if (name > 1048576 || hdr > BACKUP_ENTRY_MAX || data > BACKUP_ENTRY_MAX ||
-        name + hdr + data > BACKUP_ENTRY_MAX)
-        return STORE_CORRUPT;
-    if (reader_left(&b) < name + hdr + data)
+        return in.len < (size_t)5 * UV_MAX_BYTES ? STORE_OK : invalid(r);
+    if (name > 1048576 || hdr > UINT32_MAX || data > INT64_MAX)
+        return invalid(r);
+    if (reader_left(&b) < name)
         return STORE_OK;
     e->subject = take_bytes(&b, name);
+    if (!backup_entry_fits(e->subject, e->seq, name + hdr + data, r->why))
+        return STORE_TOO_LARGE;
+    if (reader_left(&b) < hdr + data)
+        return STORE_OK;
     e->hdr = take_bytes(&b, hdr);
     e->data = take_bytes(&b, data);
     *size = in.len - reader_left(&b);
@@ -115,11 +129,10 @@ static enum store_rc take_entries(struct backup_reader *r, slice *in)
     for (;;) {
         if (r->ended)
             return in->len == 0 ? STORE_OK : invalid(r);
-        if (read_entry(*in, &e, &size) != STORE_OK)
-            return invalid(r);
-        if (size == 0)
-            return STORE_OK;
-        enum store_rc rc = take_entry(r, &e);
+        enum store_rc rc = read_entry(r, *in, &e, &size);
+        if (rc != STORE_OK || size == 0)
+            return rc;
+        rc = take_entry(r, &e);
         if (rc != STORE_OK)
             return rc;
         *in = slice_from(*in, size);

@@ -1,7 +1,7 @@
 /* backup_read.h: splits the bytes of a backup into its parts, and checks a backup without a store.
  *
  * The bytes are untrusted and may arrive in pieces of any size. A reader holds one entry and one amendment,
- * of at most BACKUP_ENTRY_MAX bytes each. An error is final. A reader belongs to one thread, and does no I/O.
+ * within the limits of backup.h. An error is final. A reader belongs to one thread, and does no I/O.
  * docs/internals/file-formats.md has the format. */
 #ifndef STORE_BACKUP_READ_H
 #define STORE_BACKUP_READ_H
@@ -52,6 +52,11 @@ void backup_reader_free(struct backup_reader *);
 /* Sets `why` and returns `rc`. */
 enum store_rc backup_reader_fail(struct backup_reader *, enum store_rc rc, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
+
+/* Returns whether an entry with that name and sequence may have so many bytes. Otherwise writes the reason.
+ */
+enum { BACKUP_WHY_MAX = 256 };
+bool backup_entry_fits(slice name, uint64_t seq, uint64_t size, char why[BACKUP_WHY_MAX]);
 
 /* Returns whether a client can have published to the subject. Any other could forge protocol lines. */
 bool backup_is_subject(slice);

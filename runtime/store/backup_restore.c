@@ -247,6 +247,8 @@ static enum store_rc restore_deferred(struct restore *r)
 static enum store_rc take_consumer(void *ctx, slice name, slice json)
 {
     struct restore *r = ctx;
+    if (json.len > DEFERRED_MAX)
+        return restore_consumer(r, name, json);
     buf_uv(&r->deferred, name.len);
     buf_slice(&r->deferred, name);
     buf_uv(&r->deferred, json.len);

@@ -40,6 +40,7 @@ struct backup {
     struct gaps gaps;
     struct byte_buf plain; /* of the archive, not yet packed */
     struct s2_table table;
+    char why[BACKUP_WHY_MAX];
 };
 
 enum store_rc backup_new(struct store *s, const struct backup_consumer *consumers, size_t count, int64_t now,
@@ -89,6 +90,11 @@ uint64_t backup_messages(const struct backup *b)
     return b->state.msgs;
 }
 
+const char *backup_why(const struct backup *b)
+{
+    return b->why[0] != '\0' ? b->why : NULL;
+}
+
 void backup_free(struct backup *b)
 {
     if (b == NULL)
@@ -113,7 +119,8 @@ static void put_entry(struct byte_buf *out, slice name, int64_t ts, uint64_t seq
 
 static void put_document(struct backup *b, slice name, struct byte_buf *json)
 {
-    put_entry(&b->plain, name, b->now, 0, SLICE_EMPTY, buf_view(json));
+    if (backup_entry_fits(name, 0, name.len + json->len, b->why))
+        put_entry(&b->plain, name, b->now, 0, SLICE_EMPTY, buf_view(json));
     b->plain.failed |= json->failed;
     buf_free(json);
 }
@@ -282,6 +289,7 @@ enum store_rc backup_next(struct backup *b, struct byte_buf *out, bool *end)
             write_consumer(b);
         else
             rc = b->follows ? follow(b, out) : write_messages(b);
+        rc = backup_why(b) != NULL ? STORE_TOO_LARGE : rc;
     }
     if (rc == STORE_OK)
         rc = compress(b, out);

@@ -4,8 +4,6 @@
 
 #include <errno.h>
 
-#define META_MAX (16u << 20)
-
 static const char *const update_set[] = {"meta.inf", "meta.sum"};
 static const char *const convert_set[] = {"meta.inf", "meta.sum", "o.dat", "meta.key"};
 #define UPDATE_SUFFIX  ".new"
@@ -14,7 +12,7 @@ static const char *const convert_set[] = {"meta.inf", "meta.sum", "o.dat", "meta
 static enum store_rc read_named(struct disk *d, const char *dir, const char *name, struct byte_buf *out)
 {
     char path[DISK_PATH_MAX];
-    return files_path(path, dir, name) ? files_read(d, path, META_MAX, out) : STORE_INVALID;
+    return files_path(path, dir, name) ? files_read(d, path, META_FILE_MAX, out) : STORE_INVALID;
 }
 
 static enum meta_fault check_sum_file(struct disk *d, const char *dir, const struct hash_key *key, bool check,

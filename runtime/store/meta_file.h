@@ -13,6 +13,12 @@
 #include "store/files.h"
 #include "store/storage_edit.h"
 
+/* The most that a request may make of a configuration's JSON. With the other members of the document and its
+ * encryption, that is below the 16 MiB that every release reads. */
+#define META_CONFIG_MAX ((16u << 20) - (64u << 10))
+/* The most that is read. The Go server and midge up to 0.5.0 have written six times max_payload. */
+#define META_FILE_MAX (1u << 30)
+
 /* What can be wrong, in the order in which it is looked for. */
 enum meta_fault {
     META_GOOD,

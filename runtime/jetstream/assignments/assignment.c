@@ -319,7 +319,7 @@ static void compress_entry(struct codec_out *out, slice json)
     free(packed);
 }
 
-void consumer_assignment_write(struct codec_out *out, enum meta_op op, const struct consumer_assignment *a)
+size_t consumer_assignment_write(struct codec_out *out, enum meta_op op, const struct consumer_assignment *a)
 {
     struct consumer_assignment shown = *a;
     struct codec_out config = js_out(), json = js_out();
@@ -343,9 +343,13 @@ void consumer_assignment_write(struct codec_out *out, enum meta_op op, const str
         fail(out);
     free(config.ptr);
     free(json.ptr);
+    return json.len;
 }
 
 /* ---- snapshots ---- */
+
+/* The block states its own length. This limit is room for about a million assignments. */
+#define SNAPSHOT_JSON_MAX ((size_t)1 << 30)
 
 /* Of the client only what tells whose it is, and where. */
 static void put_head(struct codec_json_writer *w, const struct client_info *client, struct js_time created)
@@ -411,7 +415,7 @@ bool meta_snapshot_end(struct meta_snapshot *s, uint8_t **block, size_t *len)
 {
     codec_json_array_end(&s->w);
     slice json = codec_out_slice(&s->json);
-    bool ok = codec_out_ok(&s->json) && json.len <= UINT32_MAX;
+    bool ok = codec_out_ok(&s->json) && json.len <= SNAPSHOT_JSON_MAX;
     *block = NULL;
     *len = 0;
     if (ok && json.len > 2) {
@@ -512,9 +516,6 @@ static bool take_stream(void *ctx, slice json, struct js_failure *why)
     free(memory);
     return ok;
 }
-
-/* The block states its own length. This limit is room for about a million assignments. */
-#define SNAPSHOT_JSON_MAX ((size_t)1 << 30)
 
 bool meta_snapshot_read(slice block, const struct meta_snapshot_reader *to, struct js_failure *why)
 {

@@ -26,8 +26,10 @@ enum meta_op {
     META_UPDATE_STREAM = 11,
 };
 
-/* The limit of a decompressed entry, in bytes. */
-#define META_ENTRY_MAX ((size_t)64 << 20)
+/* The limits of an entry's JSON before its compression, in bytes. The lower one holds while a member lacks
+ * JS_PEER_LARGE_ENTRIES. */
+#define META_ENTRY_MAX       ((size_t)256 << 20)
+#define META_ENTRY_OLDER_MAX ((size_t)64 << 20)
 
 /* The state of a group before its reconfiguration, to which a cancellation returns. */
 struct group_origin {
@@ -144,9 +146,10 @@ struct stream_assignment *stream_assignment_ref(struct stream_assignment *);
 struct consumer_assignment *consumer_assignment_ref(struct consumer_assignment *);
 
 /* Append a whole entry. If `stream` or `consumer` is empty, they write the JSON from `config`. The caller
- * checks codec_out_ok for allocation failure. */
+ * checks codec_out_ok for allocation failure. The second returns the size of the JSON that it has
+ * compressed, or 0. */
 void stream_assignment_write(struct codec_out *, enum meta_op, const struct stream_assignment *);
-void consumer_assignment_write(struct codec_out *, enum meta_op, const struct consumer_assignment *);
+size_t consumer_assignment_write(struct codec_out *, enum meta_op, const struct consumer_assignment *);
 
 /* ---- snapshots: one S2 block of a JSON array, or no bytes if there is no stream ---- */
 
@@ -162,7 +165,8 @@ void meta_snapshot_stream(struct meta_snapshot *, const struct stream_assignment
 void meta_snapshot_consumer(struct meta_snapshot *, const struct consumer_assignment *);
 void meta_snapshot_stream_end(struct meta_snapshot *);
 /* Compresses the snapshot into *block and frees the writer's memory. The caller frees *block, which is
- * NULL for an empty snapshot. Returns false on allocation failure. */
+ * NULL for an empty snapshot. Returns false on allocation failure, and if meta_snapshot_read would refuse its
+ * size. */
 bool meta_snapshot_end(struct meta_snapshot *s, uint8_t **block, size_t *len);
 
 /* The callbacks of meta_snapshot_read. Each takes ownership of the assignment, and returns false to stop. */

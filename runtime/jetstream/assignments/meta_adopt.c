@@ -41,8 +41,8 @@ static void pack(struct codec_out *out, slice json)
     free(packed);
 }
 
-void meta_consumer_request_write(struct codec_out *out, const struct asset_stream *s, slice name,
-                                 int64_t created, const struct consumer_config *c, slice state)
+size_t meta_consumer_request_write(struct codec_out *out, const struct asset_stream *s, slice name,
+                                   int64_t created, const struct consumer_config *c, slice state)
 {
     struct codec_out config = js_out(), json = js_out();
     struct codec_json_writer w = codec_json_writer_on(&config);
@@ -65,16 +65,22 @@ void meta_consumer_request_write(struct codec_out *out, const struct asset_strea
         codec_out_put(out, codec_out_slice(&json));
     free(config.ptr);
     free(json.ptr);
+    return json.len;
 }
 
-static bool read_create(slice body, struct notice *n)
+/* Sets *f only if the request may be valid, and cannot be read. */
+static bool read_create(slice body, struct notice *n, struct js_failure *f)
 {
     struct js_failure unread = {0};
     uint8_t *json;
     size_t len;
     if (body.len == 0 || body.ptr[0] != 1)
         return js_document_read(&create_table, n, body, true, &unread);
-    if (s2_stream_decode(slice_from(body, 1), META_ENTRY_MAX, &json, &len) != S2_OK)
+    enum s2_rc rc = s2_stream_decode(slice_from(body, 1), META_ENTRY_MAX, &json, &len);
+    if (rc == S2_TOO_LARGE)
+        return js_fail_text(f, JS_ERR_RAFT_GENERAL,
+                            "a consumer's state is larger than the limit of %zu bytes", META_ENTRY_MAX);
+    if (rc != S2_OK)
         return false;
     bool ok = js_document_read(&create_table, n, slice_make(json, len), true, &unread);
     free(json);
@@ -128,8 +134,8 @@ bool meta_lead_adopt_consumer_of(struct meta_lead *l, int64_t stream_created, sl
 {
     struct notice n = {0};
     bool ok = true;
-    if (!read_create(body, &n))
-        return true;
+    if (!read_create(body, &n, f))
+        return f->error == JS_OK;
     const struct asset_stream *s = meta_engine_stream(l->ahead, n.account, n.stream);
     if (s != NULL && (stream_created == STORE_TIME_NONE || js_time_ns(s->now->created) == stream_created) &&
         n.consumer.len > 0 && n.config.len > 0 && meta_engine_consumer(s, n.consumer) == NULL)

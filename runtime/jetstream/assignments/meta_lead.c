@@ -35,13 +35,37 @@ const struct meta_engine *meta_lead_table(const struct meta_lead *l)
 
 /* ---- proposals ---- */
 
-/* What is not laid on the table is not proposed either: the engine would refuse everything from then on. */
-static bool propose(struct meta_lead *l, struct codec_out *entry, struct js_failure *f)
+bool meta_entry_fits(size_t size, size_t json, bool has_older_member, struct js_failure *f)
 {
-    bool ok = codec_out_ok(entry) && l->options.propose(l->options.ctx, codec_out_slice(entry));
-    if (!ok)
-        js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
-    else if (!(ok = meta_engine_apply(l->ahead, codec_out_slice(entry), f)) && l->options.failed != NULL)
+    size_t limit = has_older_member ? META_ENTRY_OLDER_MAX : META_ENTRY_MAX;
+    if (json > limit)
+        return js_fail_text(f, JS_ERR_RAFT_GENERAL,
+                            "too large to replicate: its JSON has %zu bytes, and the limit is %zu%s", json,
+                            limit, has_older_member ? " until all servers are upgraded" : "");
+    return size <= RAFT_DATA_MAX ||
+           js_fail_text(f, JS_ERR_RAFT_GENERAL,
+                        "too large to replicate: its Raft entry has %zu bytes, and the limit is %u", size,
+                        RAFT_DATA_MAX);
+}
+
+static bool has_older_member(const struct placement_state *s)
+{
+    for (size_t i = 0; i < s->count; i++) {
+        if (s->members[i].peer == NULL || !s->members[i].peer->large_entries)
+            return true;
+    }
+    return false;
+}
+
+/* Every proposal passes here, so none reaches the log that a member could not read. `json` is the size before
+ * the compression, or 0. The caller of a compressed entry has called lead_refresh. */
+static bool propose(struct meta_lead *l, struct codec_out *entry, size_t json, struct js_failure *f)
+{
+    bool ok = (codec_out_ok(entry) || js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES)) &&
+              meta_entry_fits(entry->len, json, json > 0 && has_older_member(&l->placement_view), f) &&
+              (l->options.propose(l->options.ctx, codec_out_slice(entry)) ||
+               js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES));
+    if (ok && !(ok = meta_engine_apply(l->ahead, codec_out_slice(entry), f)) && l->options.failed != NULL)
         l->options.failed(l->options.ctx);
     free(entry->ptr);
     return ok;
@@ -73,15 +97,15 @@ bool lead_propose_stream(struct meta_lead *l, enum meta_op op, const struct stre
     struct stream_assignment held = *a;
     hold_interest(&held);
     stream_assignment_write(&entry, op, &held);
-    return propose(l, &entry, f);
+    return propose(l, &entry, 0, f);
 }
 
 bool lead_propose_consumer(struct meta_lead *l, enum meta_op op, const struct consumer_assignment *a,
                            struct js_failure *f)
 {
     struct codec_out entry = js_out();
-    consumer_assignment_write(&entry, op, a);
-    return propose(l, &entry, f);
+    size_t json = consumer_assignment_write(&entry, op, a);
+    return propose(l, &entry, json, f);
 }
 
 slice lead_sync(struct meta_lead *l, char to[LEAD_SYNC_LEN])

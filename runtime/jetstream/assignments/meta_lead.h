@@ -130,9 +130,12 @@ bool meta_lead_adopt_consumer(struct meta_lead *, slice body, struct js_failure 
 bool meta_lead_expire_consumer(struct meta_lead *, slice body, struct js_failure *);
 /* [any server] Appends the body of such a request: a create, or with a NULL configuration a delete. `state`
  * is JSON, or empty. Only the names of the stream are used. After an allocation failure codec_out_ok is
- * false. */
-void meta_consumer_request_write(struct codec_out *, const struct asset_stream *, slice name, int64_t created,
-                                 const struct consumer_config *, slice state);
+ * false. Returns the size of the JSON, which it compresses if there is a state. */
+size_t meta_consumer_request_write(struct codec_out *, const struct asset_stream *, slice name,
+                                   int64_t created, const struct consumer_config *, slice state);
+/* [any server] Returns whether all members can read an entry of `size` bytes, which has `json` bytes before
+ * its compression. The failure names the size and the limit. */
+bool meta_entry_fits(size_t size, size_t json, bool has_older_member, struct js_failure *);
 /* Handles a server's report that it could not run an assignment, on STREAM.ASSIGNMENT.RESULT or
  * CONSUMER.ASSIGNMENT.RESULT. Passes the error for the client to `reply`. Proposes to delete the asset if its
  * restore has failed, or if it was created in the last five seconds and this was no update of a stream.

@@ -137,7 +137,8 @@ enum meta_verdict meta_consumer_put(struct meta_stream *s, slice name, struct co
     *consumer = meta_consumer(s, name);
     if (*consumer != NULL)
         consumer_config_keep_pause(config, &(*consumer)->config);
-    if (!check(s->account, &s->config, config, pedantic, f) || !meta_check_dead_letter(s, config, f))
+    if (!check(s->account, &s->config, config, pedantic, f) || !meta_check_dead_letter(s, config, f) ||
+        !meta_check_consumer_size(*consumer != NULL ? &(*consumer)->config : NULL, config, f))
         return META_REFUSED;
     if (*consumer != NULL)
         return change(*consumer, config, action, f);

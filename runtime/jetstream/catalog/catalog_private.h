@@ -30,6 +30,13 @@ bool meta_check_new(const struct meta_account *, const struct stream_config *, s
 bool meta_check_growth(const struct meta_account *, const struct stream_config *old,
                        const struct stream_config *, struct js_failure *);
 
+/* Check the size of a requested configuration. `old` is NULL, or the configuration that it replaces, which an
+ * earlier release may have made larger than the limit. */
+bool meta_check_stream_size(const struct stream_config *old, const struct stream_config *,
+                            struct js_failure *);
+bool meta_check_consumer_size(const struct consumer_config *old, const struct consumer_config *,
+                              struct js_failure *);
+
 /* Checks a new consumer against max_consumers and the rules of work queues. */
 bool meta_check_join(const struct meta_stream *, slice name, const struct consumer_config *,
                      struct js_failure *);

@@ -136,7 +136,8 @@ enum meta_verdict meta_stream_create(struct meta_account *a, struct stream_confi
         js_fail(f, JS_ERR_STREAM_NAME_EXIST);
         return META_REFUSED;
     }
-    if (!meta_check_new(a, c, f) || !check_filters(c, f) || !check_overlap(a, c, f) || !check_dir_name(c, f))
+    if (!meta_check_stream_size(NULL, c, f) || !meta_check_new(a, c, f) || !check_filters(c, f) ||
+        !check_overlap(a, c, f) || !check_dir_name(c, f))
         return META_REFUSED;
     *stream = meta_stream_load(a, c, now, NULL);
     if (*stream != NULL)
@@ -217,8 +218,8 @@ bool meta_stream_update(struct meta_stream *s, struct stream_config *next, bool 
     const struct stream_rules rules = meta_stream_rules(a, next, pedantic);
     if (!check_source_count(next, s->config.sources.count, f) || !stream_config_check(next, &rules, f) ||
         !check_server(a, next, f) || !stream_config_check_update(&s->config, next, f) ||
-        !meta_check_growth(a, &s->config, next, f) || !check_consumer_limits(s, next, f) ||
-        !check_overlap(a, next, f))
+        !meta_check_stream_size(&s->config, next, f) || !meta_check_growth(a, &s->config, next, f) ||
+        !check_consumer_limits(s, next, f) || !check_overlap(a, next, f))
         return false;
     /* With room for the way back. */
     if (!subject_owners_reserve(&a->subject_owners, next->subjects.count + s->config.subjects.count))

@@ -4,6 +4,7 @@
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
 #include "tier/service.h"
+#include "store/meta_file.h"
 #include "store/storage_edit.h"
 
 #include <stdio.h>
@@ -12,7 +13,6 @@
 #define ITEMS      "set-aside"
 #define NOTE       "note.json"
 #define NOTE_MAX   ((uint64_t)64 << 10)
-#define META_MAX   ((uint64_t)64 << 20)
 #define SECOND     INT64_C(1000000000)
 #define DEPTH_MAX  8
 #define ID_TRIES   1000
@@ -123,7 +123,7 @@ static enum store_rc write_note(const struct store_root *r, const struct set_asi
 static enum store_rc copy_file(const struct store_root *r, const char *from, const char *to)
 {
     struct byte_buf bytes = {0};
-    enum store_rc rc = files_read(r->disk, from, META_MAX, &bytes);
+    enum store_rc rc = files_read(r->disk, from, META_FILE_MAX, &bytes);
     if (rc == STORE_OK)
         rc = files_write_plain(r->disk, to, buf_view(&bytes));
     buf_free(&bytes);

@@ -6,6 +6,7 @@
 #include "raft/raft.h"
 
 #include <midge/json.h>
+#include <stdio.h>
 
 #define FLAG_SOURCED 1u
 
@@ -89,8 +90,7 @@ static enum entry_rc read_document(const struct codec_json_table *t, slice json,
                                    void *into)
 {
     struct codec_json_error error;
-    /* A removal can carry a record of the tier, which may be as large as Raft lets a leader propose. */
-    if (json.len > (t == &remove_table ? RAFT_DATA_MAX : ENTRY_DOCUMENT_MAX))
+    if (json.len > RAFT_APPEND_MAX)
         return ENTRY_BAD;
     size_t size = 256 + 4 * json.len;
     struct codec_arena arena = codec_arena_on(room_for(room, size), size);
@@ -170,7 +170,7 @@ static enum entry_rc read_message(slice body, struct entry_message *m)
 static enum entry_rc decompress_entry(slice packed, struct entry_scratch *room, slice *body)
 {
     size_t len;
-    if (s2_block_length(packed, &len, NULL) != S2_OK || len > ENTRY_DECOMPRESSED_MAX)
+    if (s2_block_length(packed, &len, NULL) != S2_OK || len > ENTRY_READ_MAX)
         return ENTRY_BAD;
     uint8_t *to = room_for(room, len);
     if (to == NULL)
@@ -394,6 +394,31 @@ enum entry_rc entry_read(slice bytes, struct entry_scratch *room, struct entry *
     default:
         return ENTRY_UNKNOWN;
     }
+}
+
+static bool is_within(size_t size, size_t limit, char why[ENTRY_WHY_MAX])
+{
+    if (size > limit)
+        snprintf(why, ENTRY_WHY_MAX,
+                 "too large to replicate: its Raft entry has %zu bytes, and the limit is %zu", size, limit);
+    return size <= limit;
+}
+
+bool entry_fits(slice bytes, char why[ENTRY_WHY_MAX])
+{
+    struct byte_reader r = byte_reader_of(bytes);
+    struct entry_batch batch;
+    size_t plain;
+    uint8_t op = take_u8(&r);
+    if ((op == ENTRY_BATCH || op == ENTRY_BATCH_END) && take_batch(&r, &batch))
+        op = take_u8(&r);
+    slice body = slice_make(r.p, reader_left(&r));
+    if (op == ENTRY_PURGE)
+        return is_within(body.len, ENTRY_DOCUMENT_MAX, why);
+    if (op == ENTRY_MESSAGE_COMPRESSED && s2_block_length(body, &plain, NULL) == S2_OK &&
+        !is_within(plain, ENTRY_DECOMPRESSED_MAX, why))
+        return false;
+    return is_within(bytes.len, RAFT_DATA_MAX, why);
 }
 
 const char *entry_fault(slice bytes)

@@ -40,12 +40,15 @@ static inline bool entry_is_message(uint8_t op)
            op == ENTRY_BATCH_END;
 }
 
-#define ENTRY_COMPRESS_ABOVE   8192u       /* larger messages are compressed */
-#define ENTRY_DECOMPRESSED_MAX (40u << 20) /* limit of a decompressed message; above a store's limit */
-#define ENTRY_MESSAGE_BYTES    26u         /* encoded size of an empty message */
-/* The limit of a JSON body. That of a delete entry is RAFT_DATA_MAX, because it can carry a record of the
- * tier. */
-#define ENTRY_DOCUMENT_MAX (1u << 20)
+#define ENTRY_COMPRESS_ABOVE 8192u /* larger messages are compressed */
+#define ENTRY_MESSAGE_BYTES  26u   /* encoded size of an empty message */
+
+/* A leader proposes no more than every release reads: entry_fits checks RAFT_DATA_MAX and these two. */
+#define ENTRY_DECOMPRESSED_MAX (40u << 20) /* a message before its compression; above a store's limit */
+#define ENTRY_DOCUMENT_MAX     (1u << 20)  /* the JSON of a purge */
+/* The readers take more, because the Go server and midge up to 0.5.0 have proposed more. They read any JSON
+ * that Raft has carried, and decompress up to this size. */
+#define ENTRY_READ_MAX (256u << 20)
 
 struct entry_message {
     /* The number of messages that were proposed before this one, including refused ones. In a catch-up it
@@ -148,6 +151,11 @@ enum entry_rc entry_read(slice bytes, struct entry_scratch *, struct entry *);
 const char *entry_fault(slice bytes);
 
 /* ---- writing ---- */
+
+/* Returns whether every replica can read the entry, also one of an earlier release. Otherwise writes the
+ * entry's size and its limit as a text into `why`. */
+enum { ENTRY_WHY_MAX = 112 };
+bool entry_fits(slice bytes, char why[ENTRY_WHY_MAX]);
 
 /* Appends a message, compressed if it is large and s2_block_shrink succeeds. `batch` is NULL outside a batch,
  * and `ends` marks the last message of one. */

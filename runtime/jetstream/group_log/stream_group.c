@@ -178,6 +178,7 @@ static void put_entry(struct stream_group *g, struct byte_buf *b, const struct s
 /* Room for one more proposal; its length is written behind it (out_end). */
 static bool out_begin(struct stream_group *g, size_t *at)
 {
+    g->refusal[0] = '\0';
     if (!group_leads(g) || g->stopped || g->leaving || g->gap.count > 0)
         return false;
     if (g->out_count == 0)
@@ -187,10 +188,11 @@ static bool out_begin(struct stream_group *g, size_t *at)
     return true; /* out_end deals with a failed allocation. */
 }
 
+/* Every proposal ends here, so none reaches the log that a replica could not read. */
 static bool out_end(struct stream_group *g, size_t at)
 {
     size_t len = g->out.len - at - 4;
-    if (g->out.failed || len > RAFT_DATA_MAX) {
+    if (g->out.failed || !entry_fits(slice_make(g->out.ptr + at + 4, len), g->refusal)) {
         g->out.len = at;
         g->out.failed = false;
         return false;
@@ -265,12 +267,27 @@ static bool is_removing(void *ctx)
     return g->removal_proposed;
 }
 
+/* Encodes the message as a proposal would, because only its compressed size has to fit the log. The ID stands
+ * for all that a batch and the leader's decision can add. */
+static bool takes(const struct stream_message *m, struct js_failure *why)
+{
+    static const uint8_t id[512];
+    char text[ENTRY_WHY_MAX];
+    struct byte_buf b = {0};
+    const struct entry_message e = {.subject = m->subject, .reply = m->reply, .hdr = m->hdr, .data = m->data};
+    entry_put_message(&b, &e, &(struct entry_batch){.id = slice_make(id, sizeof id)}, false);
+    bool fits = b.failed || entry_fits(buf_view(&b), text); /* The proposal reports a failed allocation. */
+    buf_free(&b);
+    return fits || js_fail_text(why, JS_ERR_STREAM_STORE_FAILED, "message %s", text);
+}
+
 struct stream_log stream_group_log(struct stream_group *g)
 {
     return (struct stream_log){.ctx = g,
                                .step_down = step_down,
                                .is_removing = is_removing,
                                .propose = on_propose,
+                               .takes = takes,
                                .decides = g->decides,
                                .replays = true,
                                .propose_tier = on_propose_tier};
@@ -296,6 +313,11 @@ bool stream_group_remove(struct stream_group *g, const struct entry_remove *r)
     g->removal_proposed |= r->seq > 0;
     entry_put_remove(&g->out, r);
     return out_end(g, at);
+}
+
+const char *stream_group_refusal(const struct stream_group *g)
+{
+    return g->refusal[0] != '\0' ? g->refusal : NULL;
 }
 
 /* It does not come back from the log. */

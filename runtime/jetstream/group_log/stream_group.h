@@ -211,9 +211,12 @@ void stream_group_save_at_shutdown(struct stream_group *, int64_t now);
 
 /* Propose a purge or a delete on the leader. The replica that leads when the entry is applied replies
  * through its sink. The purge's `last` is filled in here. Both return false if the entry cannot be
- * proposed now. */
+ * proposed now, or is too large. */
 bool stream_group_purge(struct stream_group *, const struct entry_purge *);
 bool stream_group_remove(struct stream_group *, const struct entry_remove *);
+/* After one of those has returned false, returns the text of entry_fits, or NULL if a retry can succeed. The
+ * text is valid until the next proposal. */
+const char *stream_group_refusal(const struct stream_group *);
 
 /* Handles a message that arrived on a subscription of the catch-up link. */
 void stream_group_message(struct stream_group *, slice subject, slice reply, slice body, int64_t now);

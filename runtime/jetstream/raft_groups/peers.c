@@ -330,6 +330,7 @@ static bool add_self(struct peer_table *b)
                                .jetstream = true,
                                .account_nrg = true,
                                .mqtt_queues = true,
+                               .large_entries = true,
                                .consumer_settings = true};
     k->heard = env_mono_ns(o->env);
     return true;

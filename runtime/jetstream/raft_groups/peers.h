@@ -22,6 +22,7 @@ raft_id js_peer_id(slice server_name);
 /* Bits of the `flags` that a clustered server announces, far above the Go server's. */
 #define JS_PEER_CONSUMER_SETTINGS (UINT64_C(1) << 30)
 #define JS_PEER_MQTT_QUEUES       (UINT64_C(1) << 24)
+#define JS_PEER_LARGE_ENTRIES     (UINT64_C(1) << 25) /* it reads up to META_ENTRY_MAX */
 #define JS_PEER_TIER              (UINT64_C(1) << 26)
 #define JS_PEER_LAME_DUCK         (UINT64_C(1) << 27)
 #define JS_PEER_REPORTS_ABSENCE   (UINT64_C(1) << 28) /* see migration_note_absent */
@@ -48,6 +49,7 @@ struct js_peer {
     bool pending_requests;  /* it announces JS_PEER_PENDING */
     bool reports_absence;   /* it announces JS_PEER_REPORTS_ABSENCE */
     bool mqtt_queues;       /* it supports the queues of MQTT sessions */
+    bool large_entries;     /* it announces JS_PEER_LARGE_ENTRIES */
     bool has_tier;          /* its configuration has a tier */
     bool has_clock;
     int64_t clock;     /* its wall clock minus this server's monotonic clock, in ns */

@@ -46,17 +46,28 @@ enum verdict refuse_sequence(struct incoming *d, enum header said, uint64_t actu
     return VERDICT_REFUSED;
 }
 
-/* Refuses a message that the Raft log or a file store could not write, or could not read again. */
+static enum verdict check_large_record(struct incoming *d, uint64_t size)
+{
+    const struct stream_log *log = &d->s->options.log;
+    const struct stream_message m = {d->subject, d->entry->message.reply, d->hdr, d->data};
+    if (size <= STORE_RECORD_MAX)
+        return log->takes == NULL || log->takes(&m, d->why) ? VERDICT_PASS : VERDICT_REFUSED;
+    js_fail_text(d->why, JS_ERR_STREAM_STORE_FAILED,
+                 "%s: its record has %" PRIu64 " bytes, and the limit is %u", store_rc_text(STORE_TOO_LARGE),
+                 size, STORE_RECORD_MAX);
+    return VERDICT_REFUSED;
+}
+
+/* Refuses a message that the Raft log or the store could not write, or could not read again. */
 enum verdict rule_record_size(struct incoming *d)
 {
     if (d->subject.len > STORE_SUBJECT_MAX ||
         (is_replicated(d->s) && d->entry->message.subject.len > STORE_SUBJECT_MAX))
         return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_TOO_LARGE));
-    if (d->s->config.storage != STORE_FILE)
-        return VERDICT_PASS;
-    if (message_size(STORE_FILE, d->subject, d->hdr, d->data) > STORE_RECORD_MAX)
-        return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_TOO_LARGE));
-    if (d->hdr.len > 0 && record_headers_end_elsewhere(d->hdr, d->data))
+    uint64_t size = message_size(d->s->config.storage, d->subject, d->hdr, d->data);
+    if (size > STORE_RECORD_MAX / 2 && check_large_record(d, size) != VERDICT_PASS)
+        return VERDICT_REFUSED;
+    if (d->s->config.storage == STORE_FILE && d->hdr.len > 0 && record_headers_end_elsewhere(d->hdr, d->data))
         return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, "message headers do not end with an empty line");
     return VERDICT_PASS;
 }

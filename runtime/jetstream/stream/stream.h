@@ -203,6 +203,8 @@ struct stream_log {
      * all or none. The owner passes each committed entry to stream_apply on every replica, and each entry
      * that will never be committed to stream_proposal_dropped. */
     bool (*propose)(void *ctx, const struct stream_entry *);
+    /* Returns false, with the reason, if the message is too large ever to be proposed. May be NULL. */
+    bool (*takes)(const struct stream_message *, struct js_failure *);
     bool decides; /* the log keeps each entry's struct stream_decision */
     /* The log may replay entries that the store already has, so the stream opens with its policy suspended
      * (policy.h). */

@@ -108,6 +108,17 @@ static void publish_batch(struct client *c)
     }
 }
 
+/* The filter matches nothing, and each of its bytes takes six in JSON. The entry has about 1 MiB or more. */
+static void purge_junk(struct group_server *s, unsigned request)
+{
+    static char junk[1 << 18];
+    const size_t len = (1 << 20) / 6 - 40 + request * 7919 % (sizeof junk / 4);
+    memset(junk, '&', len);
+    if (stream_group_purge(
+            s->group, &(struct entry_purge){.has_request = true, .request.filter = slice_make(junk, len)}))
+        group_touch(s);
+}
+
 /* `seq` 0: all on one subject. */
 static void take_away(struct client *c, uint64_t seq, unsigned subject)
 {
@@ -128,6 +139,8 @@ static void take_away(struct client *c, uint64_t seq, unsigned subject)
     const struct entry_purge p = {
         .requester = requester, .has_request = true, .request = {.filter = slice_str(filter)}};
     const struct entry_remove r = {.requester = requester, .seq = seq, .no_erase = true};
+    if (s->up && seq == 0 && c->letter % 4 == 0)
+        purge_junk(s, c->letter);
     if (s->up && (seq != 0 ? stream_group_remove(s->group, &r) : stream_group_purge(s->group, &p)))
         group_touch(s);
     c->does = REMOVES;

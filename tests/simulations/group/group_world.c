@@ -218,6 +218,11 @@ static void on_want_sync(void *ctx)
 static enum raft_rc propose(void *ctx, uint64_t term, const struct raft_entry *entries, size_t count)
 {
     struct group_server *s = ctx;
+    for (size_t i = 0; i < count; i++) {
+        slice data = entries[i].data;
+        if (entries[i].type == RAFT_NORMAL && data.len > 1 + (1 << 20) && data.ptr[0] == ENTRY_PURGE)
+            group_violation(s->w, "a purge of %zu bytes would stop a replica on midge 0.5.0", data.len);
+    }
     const struct raft_event e = {
         .type = RAFT_EV_PROPOSE, .now = group_clock(s), .term = term, .entries = entries, .count = count};
     return raft_node_event(s->node, &e, NULL);

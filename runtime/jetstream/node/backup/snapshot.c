@@ -208,8 +208,9 @@ static bool write_more(struct js_snapshot *s)
     backup_set_store(s->backup, stream_store(s->stream->engine));
     enum store_rc rc = backup_next(s->backup, &s->bytes, &s->whole);
     /* The check comes before the end mark is sent, so a failed backup cannot be restored. */
-    const char *why =
-        rc == STORE_TOO_MANY ? "the stream changes faster than its backup is read" : inconsistency(s);
+    const char *why = rc == STORE_TOO_MANY    ? "the stream changes faster than its backup is read"
+                      : rc == STORE_TOO_LARGE ? backup_why(s->backup)
+                                              : inconsistency(s);
     if (rc == STORE_OK && why == NULL) {
         if (!passes_check(s))
             return false;

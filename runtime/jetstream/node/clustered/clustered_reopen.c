@@ -8,6 +8,7 @@
 #include "jetstream/node/clustered/clustered_sweep.h"
 #include "jetstream/node/clustered/copy_evidence.h"
 #include "jetstream/node/control/control.h"
+#include "jetstream/node/replica/replica.h"
 #include "jetstream/node/requests/requests.h"
 
 #define DELAY_FIRST NS_PER_SECOND
@@ -104,7 +105,7 @@ static void reset(struct js_account *a, slice stream, const struct js_args *why)
         r->reset = (struct js_args){.number = why->number, .identity = why->identity};
 }
 
-/* The number says whether the stream can write. Its log has what was not saved. */
+/* The number says whether the stream may be closed. Its log has what was not saved. */
 static void probed(struct js_account *a, slice name, const struct js_args *writable)
 {
     const struct asset_stream *s = assignment_of(a, name, writable->identity);
@@ -127,6 +128,7 @@ static void probe(struct hosted_stream *h, const struct js_args *none)
     bool writable = store == NULL || (store_maintain(store, js_shard_wall(h->shard)) == STORE_OK &&
                                       store_sync_now(store) == STORE_OK);
     (void)none;
+    writable = writable && replica_may_reopen(h);
     if (store != NULL)
         hosted_stream_wake(h);
     js_call_api(h->js_account, h->name, probed, (struct js_args){.number = writable, .identity = h});

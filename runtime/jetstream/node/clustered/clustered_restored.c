@@ -10,6 +10,9 @@
 #include "jetstream/node/recovery/recovery.h"
 
 #define AGAIN NS_PER_SECOND
+#define ASSIGNMENT_ROOM                                                                \
+    ((size_t)64 << 10) /* bytes for the group and the client that the meta leader adds \
+                        */
 
 /* A consumer name that a restore has yet to settle: the backup has it, a client has asked for it, or both. An
  * entry without a name stands for a failed restore whose stream is still assigned. Its `request` is the name
@@ -19,6 +22,7 @@ struct clustered_restored_consumer {
     struct codec_out request; /* for the backup's consumer; empty if the backup has none */
     int64_t created;          /* creation time of the stream */
     int64_t refused;          /* creation time of the client's consumer, or STORE_TIME_NONE */
+    int64_t resend_at;        /* the earliest time at which `request` is sent again */
     slice account, stream, consumer;
     uint8_t bytes[];
 };
@@ -80,7 +84,7 @@ static void finish(struct js_clustered *c, struct clustered_restored_consumer **
 }
 
 /* Sends the meta leader what the table still lacks. Returns false if it lacks nothing. */
-static bool send_requests(struct js_clustered *c, const struct clustered_restored_consumer *b)
+static bool send_requests(struct js_clustered *c, struct clustered_restored_consumer *b)
 {
     const struct asset_stream *s = meta_engine_stream(c->table, b->account, b->stream);
     if (s == NULL || s->now == NULL || js_time_ns(s->now->created) != b->created)
@@ -103,9 +107,12 @@ static bool send_requests(struct js_clustered *c, const struct clustered_restore
     bool missing = b->request.len > 0 && (k == NULL || refused);
     if (refused)
         js_clustered_delete_consumer(c, b->account, b->stream, b->consumer, b->refused);
-    if (missing)
+    if (missing && c->node->api_loop->now >= b->resend_at) {
+        /* The meta leader needs seconds for a large state, and repeats must not pile up there. */
+        b->resend_at = c->node->api_loop->now + (int64_t)(b->request.len / (2 << 20)) * AGAIN;
         js_clustered_publish(c, SLICE_LIT(CLUSTERED_CREATE_CONSUMER), SLICE_EMPTY,
                              codec_out_slice(&b->request));
+    }
     return refused || missing;
 }
 
@@ -202,19 +209,41 @@ bool js_clustered_restore_intercepts(struct js_clustered *c, const struct meta_c
     return false;
 }
 
-static bool remember(struct js_clustered *c, const struct asset_stream *s, const struct found_consumer *k)
+static bool has_older_member(const struct js_clustered *c)
 {
+    const struct raft_status s = js_group_state(js_cluster_meta(c->node->cluster));
+    for (uint32_t i = 0; i < s.peers.count; i++) {
+        const struct js_peer *p = js_peers_find(js_cluster_peers(c->node->cluster), s.peers.ids[i]);
+        if (p == NULL || !p->large_entries)
+            return true;
+    }
+    return false;
+}
+
+/* Keeps the request for a consumer. Returns false on allocation failure. Sets *why if the meta leader would
+ * refuse the request for its size. */
+static bool remember(struct js_clustered *c, const struct asset_stream *s, const struct found_consumer *k,
+                     struct js_failure *why)
+{
+    struct js_failure excess = {0};
     struct clustered_restored_consumer **at = entry(c, s->account, s->now, k->name);
     if (*at == NULL)
         return false;
     (*at)->request.len = 0;
     bool with_state = group_has_log(&s->now->group);
     slice state = with_state ? codec_out_slice(&k->state) : SLICE_EMPTY;
-    meta_consumer_request_write(&(*at)->request, s, k->name, k->created, &k->config, state);
-    if (codec_out_ok(&(*at)->request))
-        return true;
-    drop(at);
-    return false;
+    size_t json = meta_consumer_request_write(&(*at)->request, s, k->name, k->created, &k->config, state);
+    if (!codec_out_ok(&(*at)->request)) {
+        drop(at);
+        return false;
+    }
+    /* The assignment's other members shift the bytes, which changes a little how well they compress. */
+    size_t size = (*at)->request.len + (*at)->request.len / 64;
+    if (!meta_entry_fits(size + ASSIGNMENT_ROOM, json + ASSIGNMENT_ROOM, has_older_member(c), &excess))
+        js_fail_text(why, JS_ERR_STREAM_RESTORE,
+                     "consumer \"%.*s\" is %s; restore the stream with one replica", LOG_SLICE(k->name),
+                     excess.text);
+    return true;
 }
 
 /* Settles the consumers that were assigned while the stream was not open. The restore has taken them out of
@@ -237,18 +266,30 @@ static void settle_early_consumers(struct js_clustered *c, const struct asset_st
     }
 }
 
-/* Lets a restored, open stream join its Raft group, and requests its consumers. Returns false on allocation
- * failure. */
+static void drop_all_of(struct js_clustered *c, const struct asset_stream *s)
+{
+    for (struct clustered_restored_consumer **at = &c->restored->consumers; *at != NULL;) {
+        if (*at == *find(c, s->account, s->now, (*at)->consumer))
+            drop(at);
+        else
+            at = &(*at)->next;
+    }
+}
+
+/* Lets a restored, open stream join its Raft group, and requests its consumers. Returns false if it cannot.
+ * It sets *why unless an allocation has failed. */
 static bool announce(struct js_clustered *c, struct js_account *a, slice name,
-                     const struct found_consumer *consumers)
+                     const struct found_consumer *consumers, struct js_failure *why)
 {
     JS_ASSERT_API_LOOP(c->node);
     const struct asset_stream *s = meta_engine_stream(c->table, a->account->name, name);
     if (s == NULL || s->now == NULL)
         return true; /* The stream is being removed. */
     for (const struct found_consumer *f = consumers; f != NULL; f = f->next) {
-        if (!remember(c, s, f))
+        if (!remember(c, s, f, why) || why->error != JS_OK) {
+            drop_all_of(c, s);
             return false;
+        }
     }
     const struct meta_change change = {
         .effect = META_RUN, .account = s->account, .stream = s->now, .member = true};
@@ -283,7 +324,7 @@ void js_clustered_on_restore(const struct js_restore_report *r, struct js_failur
         check_consumers(c, r, why);
         return;
     case JS_RESTORE_OPENED:
-        if (!announce(c, r->account, r->stream, r->consumers))
+        if (!announce(c, r->account, r->stream, r->consumers, why) && why->error == JS_OK)
             js_fail(why, JS_ERR_INSUFFICIENT_RESOURCES); /* The meta leader deletes the stream. */
         return;
     case JS_RESTORE_FAILED:
@@ -308,12 +349,16 @@ void js_clustered_resume_restore(struct js_clustered *c, const struct asset_stre
     struct stored_account stored = js_stored(a);
     stored.no_memory = &failed;
     stored.unreadable = &unreadable;
+    struct js_failure excess = {0};
     struct found_consumer *all = stored_read_consumers(stored, s->name);
     for (struct found_consumer *f = all; f != NULL && !failed && !unreadable; f = f->next) {
         if (!f->config.direct && meta_engine_consumer(s, f->name) == NULL)
-            failed = !js_load_restored_again(a, &s->now->config, f) || !remember(c, s, f);
+            failed = !js_load_restored_again(a, &s->now->config, f) || !remember(c, s, f, &excess);
     }
     stored_free_consumers(all);
+    if (excess.error != JS_OK) /* The request is repeated, because the other members may yet be upgraded. */
+        log_err(c->node->options.log, "JetStream stream '%.*s > %.*s': %s", LOG_SLICE(s->account),
+                LOG_SLICE(s->name), excess.text);
     if (failed) {
         js_clustered_lost_goal(c);
         return;

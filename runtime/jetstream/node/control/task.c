@@ -122,7 +122,7 @@ static void snapshot_stream(struct js_waiter *w)
 static void finish_in_log(struct js_waiter *w, bool proposed)
 {
     w->elsewhere = proposed;
-    finish_as(w, proposed || js_fail(&w->failure, JS_ERR_CLUSTER_NOT_AVAIL));
+    finish_as(w, proposed);
 }
 
 static void get_message(struct js_waiter *w);
@@ -144,7 +144,7 @@ static void purge_stream(struct js_waiter *w)
     if (!stream_prepare_purge(w->stream->engine, r->filter, &r->seq, &r->keep, try_again, w))
         return;
     if (w->stream->replica != NULL) {
-        finish_in_log(w, replica_purge(w->stream, w->task));
+        finish_in_log(w, replica_purge(w->stream, w->task, &w->failure));
         return;
     }
     const struct stream_purge_request purge = {.filter = r->filter, .seq = r->seq, .keep = r->keep};
@@ -213,7 +213,7 @@ static void delete_message(struct js_waiter *w)
     if (!stream_prepare_remove(w->stream->engine, w->task->remove.seq, try_again, w))
         return;
     if (w->stream->replica != NULL) {
-        finish_in_log(w, replica_remove(w->stream, w->task));
+        finish_in_log(w, replica_remove(w->stream, w->task, &w->failure));
         return;
     }
     stream_remove(w->stream->engine, w->task->remove.seq, w->task->remove.erase, when_deleted, w, now_of(w));

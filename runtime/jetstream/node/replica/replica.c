@@ -96,13 +96,19 @@ static void on_flow(void *ctx, slice reply, slice hdr)
         js_shard_send(r->member.stream->shard, r->member.stream->account, &out);
 }
 
+static bool is_in_memory(const struct hosted_stream *h)
+{
+    return h->replica->member.config.memory;
+}
+
 static void on_trouble(void *ctx, enum stream_group_trouble trouble, const char *why)
 {
     struct replica *r = ctx;
     struct hosted_stream *h = r->member.stream;
     log_about(r->member.node->options.log, LOG_ERR, hosted_names(h, SLICE_EMPTY),
               "JetStream cluster stream '%.*s > %s': %s", LOG_SLICE(h->account->name), h->name, why);
-    if (trouble == STREAM_GROUP_RESET) {
+    /* A reset would empty a memory stream at once, and every replica may have met the same entry. */
+    if (trouble == STREAM_GROUP_RESET && !is_in_memory(h)) {
         js_replicas_reset(h);
         return;
     }
@@ -455,6 +461,29 @@ bool replica_release(struct hosted_stream *h)
     hosted_stream_withdraw_gets(h, false);
     hosted_stream_resubscribe(h);
     return true;
+}
+
+/* A leader that fails on an entry steps down. So one that sends heartbeats well after this member has first
+ * seen it, in the same term, has applied the entry on which this member has failed. */
+bool replica_may_reopen(struct hosted_stream *h)
+{
+    JS_ASSERT_OWNER(h->shard);
+    struct replica *r = h->replica;
+    struct raft_peer_status peer;
+    if (r == NULL || r->member.group == NULL || !is_in_memory(h) || !hosted_stream_is_open(h) ||
+        hosted_store_state(h).last == 0)
+        return true;
+    const struct raft_status s = js_group_state(r->member.group);
+    if (s.leader == 0 || s.term != r->witness.term) {
+        r->witness.term = s.leader != 0 ? s.term : 0;
+        r->witness.since = h->shard->loop->now;
+        return false;
+    }
+    for (size_t i = 0; raft_peer_at(raft_node_raft(raft_group_node(r->member.group)), i, &peer); i++) {
+        if (peer.id == s.leader)
+            return peer.last_heard > r->witness.since + RETRY_NS;
+    }
+    return false;
 }
 
 bool replica_is_leaving(const struct hosted_stream *h)

@@ -78,9 +78,12 @@ void replica_confirm(struct hosted_stream *, void (*then)(void *ctx, bool curren
 /* Calls the waiter as leader_check_wait does. An R1 stream is confirmed at once. */
 void replica_check_lead(struct hosted_stream *, struct leader_waiter *);
 /* These propose a purge or the deletion of a message. The client gets its reply when the entry is applied.
- * They return false if this server cannot propose now. The caller keeps the task. */
-bool replica_purge(struct hosted_stream *, const struct js_task *);
-bool replica_remove(struct hosted_stream *, const struct js_task *);
+ * They fail if this server cannot propose now, or the entry is too large. The caller keeps the task. */
+bool replica_purge(struct hosted_stream *, const struct js_task *, struct js_failure *);
+bool replica_remove(struct hosted_stream *, const struct js_task *, struct js_failure *);
+/* Returns whether a replica that has failed may be closed and opened again. That empties a memory stream, so
+ * another member must have shown that it leads with the messages. Call it repeatedly until it does. */
+bool replica_may_reopen(struct hosted_stream *);
 
 /* ---- queries that accept NULL for an R1 stream ---- */
 

@@ -244,6 +244,10 @@ struct replica {
     struct names subs; /* of the catch-ups, by subject */
     struct sub *handovers;
     struct stream_group *engine;
+    struct {
+        uint64_t term;
+        int64_t since;
+    } witness;             /* for replica_may_reopen: the first sight of a leader in that term */
     bool regrouped;        /* the group's members have changed since the last turn */
     bool awaits_consumers; /* as in replica_config */
     bool unrestored;       /* likewise, until another server serves as leader */

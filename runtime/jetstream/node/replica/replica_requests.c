@@ -39,22 +39,30 @@ static struct entry_requester asker_of(const struct js_task *t)
         .client = t->client, .stream = t->stream, .subject = t->subject, .reply = t->reply};
 }
 
-bool replica_purge(struct hosted_stream *h, const struct js_task *t)
+static bool refuse(const struct replica *r, enum js_error error, struct js_failure *why)
+{
+    const char *text = stream_group_refusal(r->engine);
+    return text != NULL ? js_fail_text(why, error, "request %s", text)
+                        : js_fail(why, JS_ERR_CLUSTER_NOT_AVAIL);
+}
+
+bool replica_purge(struct hosted_stream *h, const struct js_task *t, struct js_failure *why)
 {
     JS_ASSERT_OWNER(h->shard);
     const struct entry_purge p = {
         .requester = asker_of(t),
         .has_request = t->purge.seq > 0 || t->purge.keep > 0 || t->purge.filter.len > 0,
         .request = {.below = t->purge.seq, .keep = t->purge.keep, .filter = t->purge.filter}};
-    return stream_group_purge(h->replica->engine, &p);
+    return stream_group_purge(h->replica->engine, &p) || refuse(h->replica, JS_ERR_STREAM_PURGE_FAILED, why);
 }
 
-bool replica_remove(struct hosted_stream *h, const struct js_task *t)
+bool replica_remove(struct hosted_stream *h, const struct js_task *t, struct js_failure *why)
 {
     JS_ASSERT_OWNER(h->shard);
     const struct entry_remove e = {
         .requester = asker_of(t), .seq = t->remove.seq, .no_erase = !t->remove.erase};
-    return stream_group_remove(h->replica->engine, &e);
+    return stream_group_remove(h->replica->engine, &e) ||
+           refuse(h->replica, JS_ERR_STREAM_MSG_DELETE_FAILED, why);
 }
 
 bool replica_get(struct hosted_stream *h, const struct stream_message *m)
