@@ -2,7 +2,7 @@
 # corpus/NAME, so that what a fuzzer once found stays found.
 file(GLOB harnesses CONFIGURE_DEPENDS fuzz_*.c)
 # These need the toolkit alone, so that each can be built in a minute, also by another fuzzer's compiler.
-set(codec_harnesses ack capture client gateway headers http json leaf mqtt nats proxy raft route s2 server text values ws)
+set(codec_harnesses ack capture client encoders gateway headers http json leaf mqtt nats proxy raft route s2 server text values ws)
 midge_warnings_for(${harnesses} replay.c)
 foreach(src ${harnesses})
     get_filename_component(name ${src} NAME_WE)

@@ -58,8 +58,8 @@ static void rewrite(slice block, slice name)
     if (one == NULL || two == NULL)
         goto done;
     struct codec_out out = codec_out_on(one, room), size = codec_out_on(NULL, 0);
-    codec_headers_set(&out, block, name, want);
-    codec_headers_set(&size, block, name, want);
+    codec_headers_set_unchecked(&out, block, name, want);
+    codec_headers_set_unchecked(&size, block, name, want);
     fuzz_check(codec_out_ok(&out) && size.len == out.len);
     bool ended = block.len >= 4 && memcmp(block.ptr + block.len - 4, "\r\n\r\n", 4) == 0;
     if (ended && !codec_headers_get(block, name, &value))

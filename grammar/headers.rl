@@ -24,7 +24,8 @@
     ws    = [ \t];
     eol   = '\r' @in_text '\n';
     value = ( any - [ \t\r\n] ) >value ( any - [\r\n] )*;
-    name  = ( 0x21..0x7e - ':' )+;
+    name_byte = any - ( 0x00..0x1f | 0x7f | ':' );
+    name  = ( name_byte - ' ' ) name_byte*;
     code  = digit{3} >code @in_text;
 
     status_line = 'NATS/1.0' >in_version ( ws+ >in_code ( code ( ws+ value? )? )? )? eol;

@@ -5,23 +5,6 @@
  * inside it the packet is truncated there. Bytes for which there is no transition are left behind the last field. */
 #include "codec/bytes.h"
 #include "codec/mqtt_body.h"
-#include "codec/utf8.h"
-
-static enum codec_mqtt_error judge_string(slice text)
-{
-    if (!utf8_valid(text))
-        return CODEC_MQTT_BAD_UTF8;
-    return text.len > 0 && memchr(text.ptr, '\0', text.len) != NULL ? CODEC_MQTT_NUL_IN_STRING : CODEC_MQTT_OK;
-}
-
-static enum codec_mqtt_error judge_topic(slice text)
-{
-    enum codec_mqtt_error error = judge_string(text);
-    if (error != CODEC_MQTT_OK || text.len == 0)
-        return error;
-    bool wild = memchr(text.ptr, '+', text.len) != NULL || memchr(text.ptr, '#', text.len) != NULL;
-    return wild ? CODEC_MQTT_WILDCARD_IN_TOPIC : CODEC_MQTT_OK;
-}
 
 static enum codec_mqtt_error judge_protocol(struct mqtt_reader *r, slice name)
 {
@@ -60,12 +43,6 @@ static enum codec_mqtt_error read_connect_flags(uint8_t flags, struct codec_mqtt
     return c->has_password && !c->has_user && c->level != 5 ? CODEC_MQTT_PASSWORD_NO_USER : CODEC_MQTT_OK;
 }
 
-/* QoS 0 to 2; 5.0: no local (4), retain as published (8), retain handling 0 to 2 (bits 4 and 5). */
-static bool options_valid(uint8_t options, uint8_t version)
-{
-    return (options & 3) != 3 && (version == 5 ? (options & 0xc0) == 0 && (options & 0x30) != 0x30 : options <= 2);
-}
-
 /* The first n bytes of what is left of the body are properties. */
 static enum codec_mqtt_error take_properties(struct mqtt_reader *r, slice left, uint32_t n, unsigned where, slice *out)
 {
@@ -95,9 +72,9 @@ static enum codec_mqtt_error take_properties(struct mqtt_reader *r, slice left, 
         text = slice_make(p + 1, n);
         p += n;
     }
-    action string { error = judge_string(text); if (error != CODEC_MQTT_OK) { r->fault.text = text; fbreak; } }
+    action string { error = codec_mqtt_string_error(text); if (error != CODEC_MQTT_OK) { r->fault.text = text; fbreak; } }
     action topic_string {
-        error = judge_topic(text);
+        error = codec_mqtt_topic_error(text);
         if (error != CODEC_MQTT_OK) { r->fault.text = text; fbreak; }
     }
     action not_empty { if (text.len == 0) { error = CODEC_MQTT_EMPTY_TOPIC; fbreak; } }
@@ -156,7 +133,7 @@ static enum codec_mqtt_error take_properties(struct mqtt_reader *r, slice left, 
     action list_begin { if (list == NULL) list = p; }
     action filter     { e->filters.count++; }
     action options {
-        if (!options_valid(*p, e->version)) {
+        if (!mqtt_options_valid(*p, e->version)) {
             r->fault.value = *p;
             error = CODEC_MQTT_BAD_OPTIONS;
             fbreak;

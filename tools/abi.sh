@@ -38,7 +38,7 @@ list_constants() {
         {
             "${cc[@]}" -E -P "$work/headers.h" | grep -owE "$prefixes" || true
             "${cc[@]}" -E -dM "$work/headers.h" | sed -nE "s/^#define ($prefixes) [-(]*([0-9]|CODEC_[A-Z_]* ).*/\\1/p"
-        } | { grep -v '_VERSION_\(MAJOR\|MINOR\|PATCH\)$' || true; } | LC_ALL=C sort -u |
+        } | { grep -v '_VERSION_\(MAJOR\|MINOR\|PATCH\|NUMBER\)$' || true; } | LC_ALL=C sort -u |
             sed 's/.*/printf("& %lld\\n", (long long)(&));/'
         printf '}\n'
     } >"$work/constants.c"

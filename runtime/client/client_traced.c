@@ -80,8 +80,8 @@ static void publish_silenced(struct client *c, const struct codec_client_pub *pu
     struct codec_client_pub p = *pub;
     struct message m = {.data = slice_from(payload, pub->hdr_size)};
     struct message_sizes sizes;
-    codec_headers_set(&text, slice_first(payload, pub->hdr_size), SLICE_LIT(MSG_TRACE_DEST),
-                      SLICE_LIT(MSG_TRACE_DISABLED));
+    codec_headers_set_unchecked(&text, slice_first(payload, pub->hdr_size), SLICE_LIT(MSG_TRACE_DEST),
+                                SLICE_LIT(MSG_TRACE_DISABLED));
     m.hdr = slice_make(text.ptr, text.len);
     codec_out_put(&text, m.data);
     message_sizes(&m, &sizes);

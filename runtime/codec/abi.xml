@@ -1,11 +1,15 @@
 <abi-corpus version='2.1' architecture='elf-amd-x86_64' soname='libmidge-codec.so.1'>
   <elf-function-symbols>
+    <elf-symbol name='codec_ack_check' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_ack_delay' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_ack_encode' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_ack_read' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_ack_reply_check' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_ack_reply_encode' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_ack_reply_read' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_ack_reply_split' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_arena_ok' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_arena_on' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_arena_take' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_base64_decode' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_base64_encode' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
@@ -14,10 +18,14 @@
     <elf-symbol name='codec_capture_next' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_capture_write_header' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_capture_write_record' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_client_at_verb' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_client_check' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_client_encode' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_client_error_text' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_client_init' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_client_messages_taken' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_client_next' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_client_payload_left' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_client_payload_taken' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_connect_copy' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_connect_defaults' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
@@ -26,27 +34,39 @@
     <elf-symbol name='codec_duration_error_text' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_duration_read' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_duration_text' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_event_check' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_event_encode' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_event_error_text' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_event_from_value' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_event_name' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_event_to_value' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_fabric_at_verb' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_fabric_check' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_fabric_encode' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_fabric_error_text' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_fabric_messages_taken' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_fabric_msg_room' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_fabric_next' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_fabric_payload_left' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_fabric_payload_taken' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_fabric_queue_next' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_fabric_verb_name' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_gateway_init' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_headers_begin' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_headers_block_is_valid' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_headers_end' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_headers_error_text' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_headers_field' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_headers_field_unchecked' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_headers_get' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_headers_name_is_valid' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_headers_next' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_headers_remove' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_headers_set' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_headers_set_unchecked' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_headers_strip' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_headers_value_is_valid' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_http_check' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_http_encode' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_http_error_text' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_http_has_token' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
@@ -92,14 +112,18 @@
     <elf-symbol name='codec_leaf_connect_read' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_leaf_connect_write' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_leaf_init' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_mqtt_check' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_mqtt_encode' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_mqtt_error_text' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_mqtt_field_name' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_mqtt_filter_check' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_mqtt_filter_encode' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_mqtt_filter_next' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_mqtt_init' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_mqtt_next' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_mqtt_payload_left' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_mqtt_payload_taken' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_mqtt_property_check' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_mqtt_property_encode' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_mqtt_property_name' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_mqtt_property_next' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
@@ -109,11 +133,18 @@
     <elf-symbol name='codec_nkey_encode_public' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_nkey_encode_seed' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_nkey_is' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_out_byte' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_out_grow' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_out_ok' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_out_on' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_out_put' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_out_room' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_out_slice' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_protocol_guess' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_protocol_name' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_protocol_of' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_proxy_address' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_proxy_check' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_proxy_encode' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_proxy_error_text' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_proxy_init' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
@@ -127,6 +158,8 @@
     <elf-symbol name='codec_quote_char' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_raft_append_decode' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_raft_append_encode' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_raft_append_leader_term' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_raft_check' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_raft_decode' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_raft_encode' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_raft_entry_next' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
@@ -136,32 +169,89 @@
     <elf-symbol name='codec_raft_kind_name' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_raft_kind_of' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_raft_next' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_read_client' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_read_mqtt' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_read_server' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_reader_at_boundary' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_reader_error_text' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_reader_for_client' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_reader_for_mqtt' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_reader_for_server' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_refusal_text' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_route_connect_read' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_route_connect_write' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_route_init' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_server_check' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_server_encode' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_server_error_text' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_server_init' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_server_msg_line' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_server_next' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_server_payload_left' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_server_payload_taken' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_size_read' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_slice_cmp' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_slice_eq' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_slice_eq_str' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_slice_first' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_slice_from' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_slice_make' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_slice_ptr' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_slice_starts' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_slice_str' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_subject_collide' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_subject_has_wildcard' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_subject_is_destination' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_subject_is_literal' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_subject_is_subscription' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_subject_is_valid' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_subject_matches' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_subject_scan' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_subject_subset' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_subject_to_topic' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_subject_to_topic_filter' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_subject_token' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_topic_filter_is_valid' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_topic_filter_to_subject' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_topic_is_valid' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_topic_to_subject' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_value_bool' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_value_error_text' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_value_get' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_value_number' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_value_read_json' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_value_read_msgpack' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_value_text' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_value_write_json' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_value_write_msgpack' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_value_zero' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_version' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_version_number' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_wire_init' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_wire_learn' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_wire_next' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_wire_payload_left' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_wire_payload_taken' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_write_client' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_write_connect' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_write_json_member' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_write_mqtt' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_write_mqtt_ack' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_write_mqtt_bare' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_write_mqtt_connect' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_write_mqtt_property' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_write_mqtt_publish' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_write_mqtt_subscribe' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_write_mqtt_unsubscribe' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_write_msg' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_write_ping' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_write_pong' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_write_pub' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_write_publish' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_write_server' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_write_subscribe' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_write_unsubscribe' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_ws_check' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_ws_close_code_valid' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_ws_encode' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_ws_encode_close' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
@@ -180,7 +270,6 @@
     <elf-symbol name='codec_route_connect_table' size='32' type='object-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
   </elf-variable-symbols>
   <abi-instr address-size='64' path='client.c' language='LANG_C11'>
-    <pointer-type-def type-id='d8d7bcaa' size-in-bits='64' id='fd012108'/>
     <function-decl name='codec_client_next' mangled-name='codec_client_next' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_client_next'>
       <parameter type-id='72e602d5'/>
       <parameter type-id='78c0d1a1'/>
@@ -221,6 +310,36 @@
       <enumerator name='CODEC_ACK_NEXT' value='3'/>
       <enumerator name='CODEC_ACK_TERM' value='4'/>
       <enumerator name='CODEC_ACK_UNKNOWN' value='5'/>
+    </enum-decl>
+    <enum-decl name='codec_refusal' id='9ee778b1'>
+      <underlying-type type-id='9cac1fee'/>
+      <enumerator name='CODEC_ACCEPTED' value='0'/>
+      <enumerator name='CODEC_REFUSED_NO_ROOM' value='1'/>
+      <enumerator name='CODEC_REFUSED_KIND' value='2'/>
+      <enumerator name='CODEC_REFUSED_VERSION' value='3'/>
+      <enumerator name='CODEC_REFUSED_TOO_LONG' value='4'/>
+      <enumerator name='CODEC_REFUSED_PAYLOAD_SIZE' value='5'/>
+      <enumerator name='CODEC_REFUSED_HEADER_SIZE' value='6'/>
+      <enumerator name='CODEC_REFUSED_SUBJECT' value='7'/>
+      <enumerator name='CODEC_REFUSED_REPLY' value='8'/>
+      <enumerator name='CODEC_REFUSED_SID' value='9'/>
+      <enumerator name='CODEC_REFUSED_QUEUE' value='10'/>
+      <enumerator name='CODEC_REFUSED_ACCOUNT' value='11'/>
+      <enumerator name='CODEC_REFUSED_NUMBER' value='12'/>
+      <enumerator name='CODEC_REFUSED_TEXT' value='13'/>
+      <enumerator name='CODEC_REFUSED_JSON' value='14'/>
+      <enumerator name='CODEC_REFUSED_HEADER_NAME' value='15'/>
+      <enumerator name='CODEC_REFUSED_HEADER_VALUE' value='16'/>
+      <enumerator name='CODEC_REFUSED_HEADER_BLOCK' value='17'/>
+      <enumerator name='CODEC_REFUSED_FLAGS' value='18'/>
+      <enumerator name='CODEC_REFUSED_STRING' value='19'/>
+      <enumerator name='CODEC_REFUSED_TOPIC' value='20'/>
+      <enumerator name='CODEC_REFUSED_FILTER' value='21'/>
+      <enumerator name='CODEC_REFUSED_QOS' value='22'/>
+      <enumerator name='CODEC_REFUSED_PACKET_ID' value='23'/>
+      <enumerator name='CODEC_REFUSED_PROPERTY' value='24'/>
+      <enumerator name='CODEC_REFUSED_EMPTY_LIST' value='25'/>
+      <enumerator name='CODEC_REFUSED_NO_TOPIC' value='26'/>
     </enum-decl>
     <type-decl name='long int' size-in-bits='64' id='95e97e5e'/>
     <class-decl name='codec_ack' size-in-bits='192' is-struct='yes' visibility='default' id='371b80db'>
@@ -302,6 +421,10 @@
       <parameter type-id='cb785ebf'/>
       <return type-id='c894953d'/>
     </function-decl>
+    <function-decl name='codec_ack_check' mangled-name='codec_ack_check' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_ack_check'>
+      <parameter type-id='534ccb82'/>
+      <return type-id='9ee778b1'/>
+    </function-decl>
     <function-decl name='codec_ack_encode' mangled-name='codec_ack_encode' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_ack_encode'>
       <parameter type-id='534ccb82'/>
       <parameter type-id='ae3e8ca6'/>
@@ -312,6 +435,10 @@
       <parameter type-id='1cac9236'/>
       <parameter type-id='c67a3b3e'/>
       <return type-id='c894953d'/>
+    </function-decl>
+    <function-decl name='codec_ack_reply_check' mangled-name='codec_ack_reply_check' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_ack_reply_check'>
+      <parameter type-id='73fa4fbb'/>
+      <return type-id='9ee778b1'/>
     </function-decl>
     <function-decl name='codec_ack_reply_encode' mangled-name='codec_ack_reply_encode' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_ack_reply_encode'>
       <parameter type-id='73fa4fbb'/>
@@ -773,11 +900,19 @@
     <pointer-type-def type-id='140bd5a7' size-in-bits='64' id='1ba12cf7'/>
     <qualified-type-def type-id='4a43b32f' const='yes' id='cad4344a'/>
     <pointer-type-def type-id='cad4344a' size-in-bits='64' id='ac0e7320'/>
+    <function-decl name='codec_client_check' mangled-name='codec_client_check' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_client_check'>
+      <parameter type-id='d7df95d3'/>
+      <return type-id='9ee778b1'/>
+    </function-decl>
     <function-decl name='codec_client_encode' mangled-name='codec_client_encode' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_client_encode'>
       <parameter type-id='d7df95d3'/>
       <parameter type-id='ae3e8ca6'/>
       <parameter type-id='b59d7dce'/>
       <return type-id='b59d7dce'/>
+    </function-decl>
+    <function-decl name='codec_server_check' mangled-name='codec_server_check' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_server_check'>
+      <parameter type-id='1ba12cf7'/>
+      <return type-id='9ee778b1'/>
     </function-decl>
     <function-decl name='codec_server_encode' mangled-name='codec_server_encode' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_server_encode'>
       <parameter type-id='1ba12cf7'/>
@@ -2193,12 +2328,18 @@
       <return type-id='80f4b756'/>
     </function-decl>
   </abi-instr>
-  <abi-instr address-size='64' path='fabric.c' language='LANG_C11'>
+  <abi-instr address-size='64' path='exports.c' language='LANG_C11'>
     <enum-decl name='codec_fabric_dialect' id='d43c7723'>
       <underlying-type type-id='9cac1fee'/>
       <enumerator name='CODEC_ROUTE' value='1'/>
       <enumerator name='CODEC_GATEWAY' value='2'/>
       <enumerator name='CODEC_LEAF' value='3'/>
+    </enum-decl>
+    <enum-decl name='codec_mqtt_side' id='68c3def5'>
+      <underlying-type type-id='9cac1fee'/>
+      <enumerator name='CODEC_MQTT_FROM_ANY' value='0'/>
+      <enumerator name='CODEC_MQTT_FROM_CLIENT' value='1'/>
+      <enumerator name='CODEC_MQTT_FROM_SERVER' value='2'/>
     </enum-decl>
     <class-decl name='codec_fabric' size-in-bits='1728' is-struct='yes' visibility='default' id='1b0e61c7'>
       <data-member access='public' layout-offset-in-bits='0'>
@@ -2229,7 +2370,249 @@
         <var-decl name='failure' type-id='60bb5b30' visibility='default'/>
       </data-member>
     </class-decl>
+    <class-decl name='codec_mqtt' size-in-bits='384' is-struct='yes' visibility='default' id='1ddc5ef8'>
+      <data-member access='public' layout-offset-in-bits='0'>
+        <var-decl name='max_packet' type-id='8f92235e' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='32'>
+        <var-decl name='version' type-id='b96825af' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='40'>
+        <var-decl name='accept_v5' type-id='c894953d' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='48'>
+        <var-decl name='accept_legacy' type-id='c894953d' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='64'>
+        <var-decl name='side' type-id='68c3def5' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='96'>
+        <var-decl name='connected' type-id='c894953d' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='104'>
+        <var-decl name='v31' type-id='c894953d' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='128'>
+        <var-decl name='left' type-id='8f92235e' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='192'>
+        <var-decl name='offset' type-id='9c313c2d' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='256'>
+        <var-decl name='failure' type-id='60bb5b30' visibility='default'/>
+      </data-member>
+    </class-decl>
+    <class-decl name='codec_raft_append' size-in-bits='768' is-struct='yes' visibility='default' id='69c25d0a'>
+      <data-member access='public' layout-offset-in-bits='0'>
+        <var-decl name='head' type-id='ca64adf5' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='384'>
+        <var-decl name='end' type-id='6eef3d5c' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='640'>
+        <var-decl name='entries' type-id='a410b97b' visibility='default'/>
+      </data-member>
+    </class-decl>
+    <class-decl name='codec_server' size-in-bits='1600' is-struct='yes' visibility='default' id='23da8521'>
+      <data-member access='public' layout-offset-in-bits='0'>
+        <var-decl name='max_line' type-id='8f92235e' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='32'>
+        <var-decl name='phase' type-id='f6b07fe2' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='64'>
+        <var-decl name='left' type-id='b59d7dce' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='128'>
+        <var-decl name='line' type-id='bf3d014c' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='1472'>
+        <var-decl name='failure' type-id='60bb5b30' visibility='default'/>
+      </data-member>
+    </class-decl>
     <pointer-type-def type-id='1b0e61c7' size-in-bits='64' id='1fc5babf'/>
+    <qualified-type-def type-id='0114a441' const='yes' id='33a3a24a'/>
+    <pointer-type-def type-id='33a3a24a' size-in-bits='64' id='aa989d20'/>
+    <qualified-type-def type-id='84972e55' const='yes' id='29437ff4'/>
+    <pointer-type-def type-id='29437ff4' size-in-bits='64' id='d3424a7a'/>
+    <qualified-type-def type-id='1b0e61c7' const='yes' id='4b861d12'/>
+    <pointer-type-def type-id='4b861d12' size-in-bits='64' id='1c1fff28'/>
+    <qualified-type-def type-id='0faec7f9' const='yes' id='4b583f80'/>
+    <pointer-type-def type-id='4b583f80' size-in-bits='64' id='45ec389e'/>
+    <qualified-type-def type-id='1ddc5ef8' const='yes' id='26f31e61'/>
+    <pointer-type-def type-id='26f31e61' size-in-bits='64' id='9bb8b011'/>
+    <qualified-type-def type-id='0ff1986a' const='yes' id='e9ada515'/>
+    <pointer-type-def type-id='e9ada515' size-in-bits='64' id='1b5b222d'/>
+    <qualified-type-def type-id='69c25d0a' const='yes' id='1c109a2d'/>
+    <pointer-type-def type-id='1c109a2d' size-in-bits='64' id='35227905'/>
+    <qualified-type-def type-id='23da8521' const='yes' id='40822680'/>
+    <pointer-type-def type-id='40822680' size-in-bits='64' id='36e2dd9e'/>
+    <function-decl name='codec_version' mangled-name='codec_version' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_version'>
+      <return type-id='80f4b756'/>
+    </function-decl>
+    <function-decl name='codec_version_number' mangled-name='codec_version_number' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_version_number'>
+      <return type-id='f0981eec'/>
+    </function-decl>
+    <function-decl name='codec_client_payload_left' mangled-name='codec_client_payload_left' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_client_payload_left'>
+      <parameter type-id='d3424a7a'/>
+      <return type-id='b59d7dce'/>
+    </function-decl>
+    <function-decl name='codec_client_messages_taken' mangled-name='codec_client_messages_taken' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_client_messages_taken'>
+      <parameter type-id='72e602d5'/>
+      <parameter type-id='b59d7dce'/>
+      <return type-id='48b5725f'/>
+    </function-decl>
+    <function-decl name='codec_client_at_verb' mangled-name='codec_client_at_verb' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_client_at_verb'>
+      <parameter type-id='d3424a7a'/>
+      <return type-id='c894953d'/>
+    </function-decl>
+    <function-decl name='codec_server_payload_left' mangled-name='codec_server_payload_left' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_server_payload_left'>
+      <parameter type-id='36e2dd9e'/>
+      <return type-id='b59d7dce'/>
+    </function-decl>
+    <function-decl name='codec_fabric_payload_left' mangled-name='codec_fabric_payload_left' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_fabric_payload_left'>
+      <parameter type-id='1c1fff28'/>
+      <return type-id='b59d7dce'/>
+    </function-decl>
+    <function-decl name='codec_fabric_messages_taken' mangled-name='codec_fabric_messages_taken' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_fabric_messages_taken'>
+      <parameter type-id='1fc5babf'/>
+      <parameter type-id='b59d7dce'/>
+      <return type-id='48b5725f'/>
+    </function-decl>
+    <function-decl name='codec_fabric_at_verb' mangled-name='codec_fabric_at_verb' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_fabric_at_verb'>
+      <parameter type-id='1c1fff28'/>
+      <return type-id='c894953d'/>
+    </function-decl>
+    <function-decl name='codec_fabric_msg_room' mangled-name='codec_fabric_msg_room' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_fabric_msg_room'>
+      <parameter type-id='45ec389e'/>
+      <return type-id='b59d7dce'/>
+    </function-decl>
+    <function-decl name='codec_arena_on' mangled-name='codec_arena_on' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_arena_on'>
+      <parameter type-id='eaa32e2f'/>
+      <parameter type-id='b59d7dce'/>
+      <return type-id='0114a441'/>
+    </function-decl>
+    <function-decl name='codec_arena_ok' mangled-name='codec_arena_ok' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_arena_ok'>
+      <parameter type-id='aa989d20'/>
+      <return type-id='c894953d'/>
+    </function-decl>
+    <function-decl name='codec_out_on' mangled-name='codec_out_on' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_out_on'>
+      <parameter type-id='eaa32e2f'/>
+      <parameter type-id='b59d7dce'/>
+      <return type-id='0ff1986a'/>
+    </function-decl>
+    <function-decl name='codec_out_room' mangled-name='codec_out_room' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_out_room'>
+      <parameter type-id='710f4d18'/>
+      <parameter type-id='b59d7dce'/>
+      <return type-id='ae3e8ca6'/>
+    </function-decl>
+    <function-decl name='codec_out_put' mangled-name='codec_out_put' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_out_put'>
+      <parameter type-id='710f4d18'/>
+      <parameter type-id='a410b97b'/>
+      <return type-id='48b5725f'/>
+    </function-decl>
+    <function-decl name='codec_out_byte' mangled-name='codec_out_byte' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_out_byte'>
+      <parameter type-id='710f4d18'/>
+      <parameter type-id='a84c031d'/>
+      <return type-id='48b5725f'/>
+    </function-decl>
+    <function-decl name='codec_out_ok' mangled-name='codec_out_ok' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_out_ok'>
+      <parameter type-id='1b5b222d'/>
+      <return type-id='c894953d'/>
+    </function-decl>
+    <function-decl name='codec_out_slice' mangled-name='codec_out_slice' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_out_slice'>
+      <parameter type-id='1b5b222d'/>
+      <return type-id='a410b97b'/>
+    </function-decl>
+    <function-decl name='codec_mqtt_payload_left' mangled-name='codec_mqtt_payload_left' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_mqtt_payload_left'>
+      <parameter type-id='9bb8b011'/>
+      <return type-id='b59d7dce'/>
+    </function-decl>
+    <function-decl name='codec_raft_append_leader_term' mangled-name='codec_raft_append_leader_term' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_raft_append_leader_term'>
+      <parameter type-id='35227905'/>
+      <return type-id='9c313c2d'/>
+    </function-decl>
+    <function-decl name='codec_slice_make' mangled-name='codec_slice_make' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_slice_make'>
+      <parameter type-id='eaa32e2f'/>
+      <parameter type-id='b59d7dce'/>
+      <return type-id='a410b97b'/>
+    </function-decl>
+    <function-decl name='codec_slice_str' mangled-name='codec_slice_str' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_slice_str'>
+      <parameter type-id='80f4b756'/>
+      <return type-id='a410b97b'/>
+    </function-decl>
+    <function-decl name='codec_slice_ptr' mangled-name='codec_slice_ptr' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_slice_ptr'>
+      <parameter type-id='a410b97b'/>
+      <return type-id='9f7200cf'/>
+    </function-decl>
+    <function-decl name='codec_slice_eq' mangled-name='codec_slice_eq' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_slice_eq'>
+      <parameter type-id='a410b97b'/>
+      <parameter type-id='a410b97b'/>
+      <return type-id='c894953d'/>
+    </function-decl>
+    <function-decl name='codec_slice_eq_str' mangled-name='codec_slice_eq_str' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_slice_eq_str'>
+      <parameter type-id='a410b97b'/>
+      <parameter type-id='80f4b756'/>
+      <return type-id='c894953d'/>
+    </function-decl>
+    <function-decl name='codec_slice_starts' mangled-name='codec_slice_starts' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_slice_starts'>
+      <parameter type-id='a410b97b'/>
+      <parameter type-id='a410b97b'/>
+      <return type-id='c894953d'/>
+    </function-decl>
+    <function-decl name='codec_slice_from' mangled-name='codec_slice_from' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_slice_from'>
+      <parameter type-id='a410b97b'/>
+      <parameter type-id='b59d7dce'/>
+      <return type-id='a410b97b'/>
+    </function-decl>
+    <function-decl name='codec_slice_first' mangled-name='codec_slice_first' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_slice_first'>
+      <parameter type-id='a410b97b'/>
+      <parameter type-id='b59d7dce'/>
+      <return type-id='a410b97b'/>
+    </function-decl>
+    <function-decl name='codec_slice_cmp' mangled-name='codec_slice_cmp' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_slice_cmp'>
+      <parameter type-id='a410b97b'/>
+      <parameter type-id='a410b97b'/>
+      <return type-id='95e97e5f'/>
+    </function-decl>
+    <function-decl name='codec_subject_is_subscription' mangled-name='codec_subject_is_subscription' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_subject_is_subscription'>
+      <parameter type-id='a410b97b'/>
+      <return type-id='c894953d'/>
+    </function-decl>
+    <function-decl name='codec_subject_is_literal' mangled-name='codec_subject_is_literal' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_subject_is_literal'>
+      <parameter type-id='a410b97b'/>
+      <return type-id='c894953d'/>
+    </function-decl>
+    <function-decl name='codec_subject_is_valid' mangled-name='codec_subject_is_valid' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_subject_is_valid'>
+      <parameter type-id='a410b97b'/>
+      <return type-id='c894953d'/>
+    </function-decl>
+    <function-decl name='codec_subject_is_destination' mangled-name='codec_subject_is_destination' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_subject_is_destination'>
+      <parameter type-id='a410b97b'/>
+      <return type-id='c894953d'/>
+    </function-decl>
+    <function-decl name='codec_subject_has_wildcard' mangled-name='codec_subject_has_wildcard' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_subject_has_wildcard'>
+      <parameter type-id='a410b97b'/>
+      <return type-id='c894953d'/>
+    </function-decl>
+    <function-decl name='codec_value_zero' mangled-name='codec_value_zero' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_value_zero'>
+      <parameter type-id='16a97231'/>
+      <return type-id='58b2a1e7'/>
+    </function-decl>
+    <function-decl name='codec_value_text' mangled-name='codec_value_text' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_value_text'>
+      <parameter type-id='a410b97b'/>
+      <return type-id='58b2a1e7'/>
+    </function-decl>
+    <function-decl name='codec_value_number' mangled-name='codec_value_number' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_value_number'>
+      <parameter type-id='9c313c2d'/>
+      <return type-id='58b2a1e7'/>
+    </function-decl>
+    <function-decl name='codec_value_bool' mangled-name='codec_value_bool' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_value_bool'>
+      <parameter type-id='c894953d'/>
+      <return type-id='58b2a1e7'/>
+    </function-decl>
+  </abi-instr>
+  <abi-instr address-size='64' path='fabric.c' language='LANG_C11'>
     <pointer-type-def type-id='6a3dedf0' size-in-bits='64' id='32704e76'/>
     <function-decl name='codec_route_init' mangled-name='codec_route_init' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_route_init'>
       <parameter type-id='1fc5babf'/>
@@ -2266,6 +2649,11 @@
     <function-decl name='codec_fabric_verb_name' mangled-name='codec_fabric_verb_name' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_fabric_verb_name'>
       <parameter type-id='56df8512'/>
       <return type-id='80f4b756'/>
+    </function-decl>
+    <function-decl name='codec_fabric_check' mangled-name='codec_fabric_check' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_fabric_check'>
+      <parameter type-id='d43c7723'/>
+      <parameter type-id='04915dcd'/>
+      <return type-id='9ee778b1'/>
     </function-decl>
     <function-decl name='codec_fabric_encode' mangled-name='codec_fabric_encode' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_fabric_encode'>
       <parameter type-id='d43c7723'/>
@@ -2361,9 +2749,27 @@
       <parameter type-id='78c0d1a1'/>
       <return type-id='c894953d'/>
     </function-decl>
+    <function-decl name='codec_headers_name_is_valid' mangled-name='codec_headers_name_is_valid' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_headers_name_is_valid'>
+      <parameter type-id='1cac9236'/>
+      <return type-id='c894953d'/>
+    </function-decl>
+    <function-decl name='codec_headers_value_is_valid' mangled-name='codec_headers_value_is_valid' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_headers_value_is_valid'>
+      <parameter type-id='1cac9236'/>
+      <return type-id='c894953d'/>
+    </function-decl>
+    <function-decl name='codec_headers_block_is_valid' mangled-name='codec_headers_block_is_valid' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_headers_block_is_valid'>
+      <parameter type-id='1cac9236'/>
+      <return type-id='c894953d'/>
+    </function-decl>
     <function-decl name='codec_headers_begin' mangled-name='codec_headers_begin' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_headers_begin'>
       <parameter type-id='710f4d18'/>
       <parameter type-id='f0981eec'/>
+      <parameter type-id='1cac9236'/>
+      <return type-id='48b5725f'/>
+    </function-decl>
+    <function-decl name='codec_headers_field_unchecked' mangled-name='codec_headers_field_unchecked' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_headers_field_unchecked'>
+      <parameter type-id='710f4d18'/>
+      <parameter type-id='1cac9236'/>
       <parameter type-id='1cac9236'/>
       <return type-id='48b5725f'/>
     </function-decl>
@@ -2390,6 +2796,13 @@
       <return type-id='48b5725f'/>
     </function-decl>
     <function-decl name='codec_headers_set' mangled-name='codec_headers_set' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_headers_set'>
+      <parameter type-id='710f4d18'/>
+      <parameter type-id='1cac9236'/>
+      <parameter type-id='1cac9236'/>
+      <parameter type-id='1cac9236'/>
+      <return type-id='48b5725f'/>
+    </function-decl>
+    <function-decl name='codec_headers_set_unchecked' mangled-name='codec_headers_set_unchecked' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_headers_set_unchecked'>
       <parameter type-id='710f4d18'/>
       <parameter type-id='1cac9236'/>
       <parameter type-id='1cac9236'/>
@@ -2506,6 +2919,11 @@
     <function-decl name='codec_http_may_close' mangled-name='codec_http_may_close' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_http_may_close'>
       <parameter type-id='9d8bf25b'/>
       <return type-id='c894953d'/>
+    </function-decl>
+    <function-decl name='codec_http_check' mangled-name='codec_http_check' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_http_check'>
+      <parameter type-id='22f748a2'/>
+      <parameter type-id='c894953d'/>
+      <return type-id='9ee778b1'/>
     </function-decl>
     <function-decl name='codec_http_encode' mangled-name='codec_http_encode' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_http_encode'>
       <parameter type-id='22f748a2'/>
@@ -3033,44 +3451,6 @@
     </function-decl>
   </abi-instr>
   <abi-instr address-size='64' path='mqtt.c' language='LANG_C11'>
-    <enum-decl name='codec_mqtt_side' id='68c3def5'>
-      <underlying-type type-id='9cac1fee'/>
-      <enumerator name='CODEC_MQTT_FROM_ANY' value='0'/>
-      <enumerator name='CODEC_MQTT_FROM_CLIENT' value='1'/>
-      <enumerator name='CODEC_MQTT_FROM_SERVER' value='2'/>
-    </enum-decl>
-    <class-decl name='codec_mqtt' size-in-bits='384' is-struct='yes' visibility='default' id='1ddc5ef8'>
-      <data-member access='public' layout-offset-in-bits='0'>
-        <var-decl name='max_packet' type-id='8f92235e' visibility='default'/>
-      </data-member>
-      <data-member access='public' layout-offset-in-bits='32'>
-        <var-decl name='version' type-id='b96825af' visibility='default'/>
-      </data-member>
-      <data-member access='public' layout-offset-in-bits='40'>
-        <var-decl name='accept_v5' type-id='c894953d' visibility='default'/>
-      </data-member>
-      <data-member access='public' layout-offset-in-bits='48'>
-        <var-decl name='accept_legacy' type-id='c894953d' visibility='default'/>
-      </data-member>
-      <data-member access='public' layout-offset-in-bits='64'>
-        <var-decl name='side' type-id='68c3def5' visibility='default'/>
-      </data-member>
-      <data-member access='public' layout-offset-in-bits='96'>
-        <var-decl name='connected' type-id='c894953d' visibility='default'/>
-      </data-member>
-      <data-member access='public' layout-offset-in-bits='104'>
-        <var-decl name='v31' type-id='c894953d' visibility='default'/>
-      </data-member>
-      <data-member access='public' layout-offset-in-bits='128'>
-        <var-decl name='left' type-id='8f92235e' visibility='default'/>
-      </data-member>
-      <data-member access='public' layout-offset-in-bits='192'>
-        <var-decl name='offset' type-id='9c313c2d' visibility='default'/>
-      </data-member>
-      <data-member access='public' layout-offset-in-bits='256'>
-        <var-decl name='failure' type-id='60bb5b30' visibility='default'/>
-      </data-member>
-    </class-decl>
     <class-decl name='codec_mqtt_filter' size-in-bits='192' is-struct='yes' visibility='default' id='bcfb0b97'>
       <data-member access='public' layout-offset-in-bits='0'>
         <var-decl name='filter' type-id='a410b97b' visibility='default'/>
@@ -3117,11 +3497,22 @@
       <return type-id='c894953d'/>
     </function-decl>
   </abi-instr>
+  <abi-instr address-size='64' path='mqtt_check.c' language='LANG_C11'>
+    <qualified-type-def type-id='bcfb0b97' const='yes' id='ac3c10d4'/>
+    <pointer-type-def type-id='ac3c10d4' size-in-bits='64' id='208ebfda'/>
+    <function-decl name='codec_mqtt_filter_check' mangled-name='codec_mqtt_filter_check' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_mqtt_filter_check'>
+      <parameter type-id='208ebfda'/>
+      <parameter type-id='c894953d'/>
+      <return type-id='9ee778b1'/>
+    </function-decl>
+  </abi-instr>
   <abi-instr address-size='64' path='mqtt_encode.c' language='LANG_C11'>
     <qualified-type-def type-id='654fbc3f' const='yes' id='7b404496'/>
     <pointer-type-def type-id='7b404496' size-in-bits='64' id='c22c33f4'/>
-    <qualified-type-def type-id='bcfb0b97' const='yes' id='ac3c10d4'/>
-    <pointer-type-def type-id='ac3c10d4' size-in-bits='64' id='208ebfda'/>
+    <function-decl name='codec_mqtt_check' mangled-name='codec_mqtt_check' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_mqtt_check'>
+      <parameter type-id='c22c33f4'/>
+      <return type-id='9ee778b1'/>
+    </function-decl>
     <function-decl name='codec_mqtt_encode' mangled-name='codec_mqtt_encode' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_mqtt_encode'>
       <parameter type-id='c22c33f4'/>
       <parameter type-id='ae3e8ca6'/>
@@ -3175,6 +3566,10 @@
       <parameter type-id='78c0d1a1'/>
       <parameter type-id='d51a904e'/>
       <return type-id='c894953d'/>
+    </function-decl>
+    <function-decl name='codec_mqtt_property_check' mangled-name='codec_mqtt_property_check' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_mqtt_property_check'>
+      <parameter type-id='2ccf3a7f'/>
+      <return type-id='9ee778b1'/>
     </function-decl>
     <function-decl name='codec_mqtt_property_encode' mangled-name='codec_mqtt_property_encode' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_mqtt_property_encode'>
       <parameter type-id='2ccf3a7f'/>
@@ -3283,6 +3678,10 @@
       <parameter type-id='78c0d1a1'/>
       <parameter type-id='68a4d615'/>
       <return type-id='eca08624'/>
+    </function-decl>
+    <function-decl name='codec_proxy_check' mangled-name='codec_proxy_check' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_proxy_check'>
+      <parameter type-id='f4310b28'/>
+      <return type-id='9ee778b1'/>
     </function-decl>
     <function-decl name='codec_proxy_encode' mangled-name='codec_proxy_encode' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_proxy_encode'>
       <parameter type-id='f4310b28'/>
@@ -3403,17 +3802,6 @@
         <var-decl name='error' type-id='60bb5b30' visibility='default'/>
       </data-member>
     </class-decl>
-    <class-decl name='codec_raft_append' size-in-bits='768' is-struct='yes' visibility='default' id='69c25d0a'>
-      <data-member access='public' layout-offset-in-bits='0'>
-        <var-decl name='head' type-id='ca64adf5' visibility='default'/>
-      </data-member>
-      <data-member access='public' layout-offset-in-bits='384'>
-        <var-decl name='end' type-id='6eef3d5c' visibility='default'/>
-      </data-member>
-      <data-member access='public' layout-offset-in-bits='640'>
-        <var-decl name='entries' type-id='a410b97b' visibility='default'/>
-      </data-member>
-    </class-decl>
     <pointer-type-def type-id='60bb5b30' size-in-bits='64' id='8f06cb86'/>
     <pointer-type-def type-id='0ef39645' size-in-bits='64' id='42a18fb5'/>
     <pointer-type-def type-id='69c25d0a' size-in-bits='64' id='67a44268'/>
@@ -3461,6 +3849,10 @@
     <pointer-type-def type-id='72a69597' size-in-bits='64' id='393db887'/>
     <qualified-type-def type-id='3d7b2a7a' const='yes' id='052db053'/>
     <pointer-type-def type-id='052db053' size-in-bits='64' id='9fecce7b'/>
+    <function-decl name='codec_raft_check' mangled-name='codec_raft_check' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_raft_check'>
+      <parameter type-id='9fecce7b'/>
+      <return type-id='9ee778b1'/>
+    </function-decl>
     <function-decl name='codec_raft_encode' mangled-name='codec_raft_encode' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_raft_encode'>
       <parameter type-id='9fecce7b'/>
       <parameter type-id='ae3e8ca6'/>
@@ -3491,6 +3883,175 @@
       <return type-id='80f4b756'/>
     </function-decl>
   </abi-instr>
+  <abi-instr address-size='64' path='reader.c' language='LANG_C11'>
+    <enum-decl name='reader_found' id='cf7d8178'>
+      <underlying-type type-id='9cac1fee'/>
+      <enumerator name='READER_MESSAGE' value='0'/>
+      <enumerator name='READER_HEAD' value='1'/>
+      <enumerator name='READER_PAYLOAD' value='2'/>
+      <enumerator name='READER_MORE' value='3'/>
+      <enumerator name='READER_ERROR' value='4'/>
+    </enum-decl>
+    <class-decl name='codec_reader' size-in-bits='2368' is-struct='yes' visibility='default' id='c380d389'>
+      <data-member access='public' layout-offset-in-bits='0'>
+        <var-decl name='parser' type-id='ac5ab59d' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='1664'>
+        <var-decl name='skip_large' type-id='c894953d' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='1728'>
+        <var-decl name='error' type-id='60bb5b30' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='1856'>
+        <var-decl name='has_skipped' type-id='c894953d' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='1920'>
+        <var-decl name='protocol' type-id='5c7c76a1' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='1984'>
+        <var-decl name='buffer' type-id='ae3e8ca6' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='2048'>
+        <var-decl name='cap' type-id='b59d7dce' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='2112'>
+        <var-decl name='held' type-id='b59d7dce' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='2176'>
+        <var-decl name='parsed' type-id='b59d7dce' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='2240'>
+        <var-decl name='discard' type-id='b59d7dce' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='2304'>
+        <var-decl name='offset' type-id='9c313c2d' visibility='default'/>
+      </data-member>
+    </class-decl>
+    <class-decl name='codec_reader_protocol' size-in-bits='320' is-struct='yes' visibility='default' id='3c47e222'>
+      <data-member access='public' layout-offset-in-bits='0'>
+        <var-decl name='step' type-id='79524644' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='64'>
+        <var-decl name='rewind' type-id='cfe1b69c' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='128'>
+        <var-decl name='payload_taken' type-id='4768b7d6' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='192'>
+        <var-decl name='error_text' type-id='36b5e028' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='256'>
+        <var-decl name='trailer' type-id='b59d7dce' visibility='default'/>
+      </data-member>
+    </class-decl>
+    <class-decl name='reader_step' size-in-bits='128' is-struct='yes' visibility='default' id='ba862f91'>
+      <data-member access='public' layout-offset-in-bits='0'>
+        <var-decl name='found' type-id='cf7d8178' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='64'>
+        <var-decl name='size' type-id='b59d7dce' visibility='default'/>
+      </data-member>
+    </class-decl>
+    <union-decl name='__anonymous_union__' size-in-bits='1664' is-anonymous='yes' visibility='default' id='ac5ab59d'>
+      <data-member access='public'>
+        <var-decl name='client' type-id='84972e55' visibility='default'/>
+      </data-member>
+      <data-member access='public'>
+        <var-decl name='server' type-id='23da8521' visibility='default'/>
+      </data-member>
+      <data-member access='public'>
+        <var-decl name='mqtt' type-id='1ddc5ef8' visibility='default'/>
+      </data-member>
+    </union-decl>
+    <pointer-type-def type-id='c380d389' size-in-bits='64' id='e4925ff1'/>
+    <pointer-type-def type-id='cacf0f16' size-in-bits='64' id='36b5e028'/>
+    <qualified-type-def type-id='c380d389' const='yes' id='d742218c'/>
+    <pointer-type-def type-id='d742218c' size-in-bits='64' id='831af852'/>
+    <qualified-type-def type-id='3c47e222' const='yes' id='adfa9751'/>
+    <pointer-type-def type-id='adfa9751' size-in-bits='64' id='5c7c76a1'/>
+    <pointer-type-def type-id='12894482' size-in-bits='64' id='79524644'/>
+    <pointer-type-def type-id='4ba9aed2' size-in-bits='64' id='cfe1b69c'/>
+    <pointer-type-def type-id='3dd7ea44' size-in-bits='64' id='4768b7d6'/>
+    <function-decl name='codec_reader_at_boundary' mangled-name='codec_reader_at_boundary' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_reader_at_boundary'>
+      <parameter type-id='831af852'/>
+      <return type-id='c894953d'/>
+    </function-decl>
+    <function-decl name='codec_reader_error_text' mangled-name='codec_reader_error_text' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_reader_error_text'>
+      <parameter type-id='831af852'/>
+      <return type-id='80f4b756'/>
+    </function-decl>
+    <function-type size-in-bits='64' id='12894482'>
+      <parameter type-id='e4925ff1'/>
+      <parameter type-id='78c0d1a1'/>
+      <parameter type-id='eaa32e2f'/>
+      <return type-id='ba862f91'/>
+    </function-type>
+    <function-type size-in-bits='64' id='4ba9aed2'>
+      <parameter type-id='e4925ff1'/>
+      <return type-id='48b5725f'/>
+    </function-type>
+    <function-type size-in-bits='64' id='3dd7ea44'>
+      <parameter type-id='e4925ff1'/>
+      <parameter type-id='b59d7dce'/>
+      <return type-id='48b5725f'/>
+    </function-type>
+    <function-type size-in-bits='64' id='cacf0f16'>
+      <parameter type-id='95e97e5f'/>
+      <return type-id='80f4b756'/>
+    </function-type>
+  </abi-instr>
+  <abi-instr address-size='64' path='reader_client.c' language='LANG_C11'>
+    <pointer-type-def type-id='d8d7bcaa' size-in-bits='64' id='fd012108'/>
+    <function-decl name='codec_reader_for_client' mangled-name='codec_reader_for_client' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_reader_for_client'>
+      <parameter type-id='e4925ff1'/>
+      <parameter type-id='eaa32e2f'/>
+      <parameter type-id='b59d7dce'/>
+      <return type-id='48b5725f'/>
+    </function-decl>
+    <function-decl name='codec_read_client' mangled-name='codec_read_client' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_read_client'>
+      <parameter type-id='e4925ff1'/>
+      <parameter type-id='78c0d1a1'/>
+      <parameter type-id='fd012108'/>
+      <return type-id='eca08624'/>
+    </function-decl>
+  </abi-instr>
+  <abi-instr address-size='64' path='reader_mqtt.c' language='LANG_C11'>
+    <function-decl name='codec_reader_for_mqtt' mangled-name='codec_reader_for_mqtt' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_reader_for_mqtt'>
+      <parameter type-id='e4925ff1'/>
+      <parameter type-id='eaa32e2f'/>
+      <parameter type-id='b59d7dce'/>
+      <parameter type-id='68c3def5'/>
+      <parameter type-id='b96825af'/>
+      <return type-id='48b5725f'/>
+    </function-decl>
+    <function-decl name='codec_read_mqtt' mangled-name='codec_read_mqtt' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_read_mqtt'>
+      <parameter type-id='e4925ff1'/>
+      <parameter type-id='78c0d1a1'/>
+      <parameter type-id='8c013617'/>
+      <return type-id='eca08624'/>
+    </function-decl>
+  </abi-instr>
+  <abi-instr address-size='64' path='reader_server.c' language='LANG_C11'>
+    <pointer-type-def type-id='d590de56' size-in-bits='64' id='c170814c'/>
+    <function-decl name='codec_reader_for_server' mangled-name='codec_reader_for_server' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_reader_for_server'>
+      <parameter type-id='e4925ff1'/>
+      <parameter type-id='eaa32e2f'/>
+      <parameter type-id='b59d7dce'/>
+      <return type-id='48b5725f'/>
+    </function-decl>
+    <function-decl name='codec_read_server' mangled-name='codec_read_server' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_read_server'>
+      <parameter type-id='e4925ff1'/>
+      <parameter type-id='78c0d1a1'/>
+      <parameter type-id='c170814c'/>
+      <return type-id='eca08624'/>
+    </function-decl>
+  </abi-instr>
+  <abi-instr address-size='64' path='refusal.c' language='LANG_C11'>
+    <function-decl name='codec_refusal_text' mangled-name='codec_refusal_text' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_refusal_text'>
+      <parameter type-id='9ee778b1'/>
+      <return type-id='80f4b756'/>
+    </function-decl>
+  </abi-instr>
   <abi-instr address-size='64' path='server.c' language='LANG_C11'>
     <enum-decl name='codec_server_error' id='e64b645d'>
       <underlying-type type-id='9cac1fee'/>
@@ -3504,25 +4065,7 @@
       <enumerator name='CODEC_SERVER_HMSG_TOTAL_SIZE' value='7'/>
       <enumerator name='CODEC_SERVER_HMSG_HDR_GT_TOTAL' value='8'/>
     </enum-decl>
-    <class-decl name='codec_server' size-in-bits='1600' is-struct='yes' visibility='default' id='23da8521'>
-      <data-member access='public' layout-offset-in-bits='0'>
-        <var-decl name='max_line' type-id='8f92235e' visibility='default'/>
-      </data-member>
-      <data-member access='public' layout-offset-in-bits='32'>
-        <var-decl name='phase' type-id='f6b07fe2' visibility='default'/>
-      </data-member>
-      <data-member access='public' layout-offset-in-bits='64'>
-        <var-decl name='left' type-id='b59d7dce' visibility='default'/>
-      </data-member>
-      <data-member access='public' layout-offset-in-bits='128'>
-        <var-decl name='line' type-id='bf3d014c' visibility='default'/>
-      </data-member>
-      <data-member access='public' layout-offset-in-bits='1472'>
-        <var-decl name='failure' type-id='60bb5b30' visibility='default'/>
-      </data-member>
-    </class-decl>
     <pointer-type-def type-id='23da8521' size-in-bits='64' id='241fb569'/>
-    <pointer-type-def type-id='d590de56' size-in-bits='64' id='c170814c'/>
     <function-decl name='codec_server_init' mangled-name='codec_server_init' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_server_init'>
       <parameter type-id='241fb569'/>
       <return type-id='48b5725f'/>
@@ -3563,6 +4106,36 @@
       <parameter type-id='1cac9236'/>
       <parameter type-id='1cac9236'/>
       <return type-id='c894953d'/>
+    </function-decl>
+  </abi-instr>
+  <abi-instr address-size='64' path='topic.c' language='LANG_C11'>
+    <function-decl name='codec_topic_is_valid' mangled-name='codec_topic_is_valid' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_topic_is_valid'>
+      <parameter type-id='1cac9236'/>
+      <return type-id='c894953d'/>
+    </function-decl>
+    <function-decl name='codec_topic_filter_is_valid' mangled-name='codec_topic_filter_is_valid' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_topic_filter_is_valid'>
+      <parameter type-id='1cac9236'/>
+      <return type-id='c894953d'/>
+    </function-decl>
+    <function-decl name='codec_topic_to_subject' mangled-name='codec_topic_to_subject' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_topic_to_subject'>
+      <parameter type-id='710f4d18'/>
+      <parameter type-id='1cac9236'/>
+      <return type-id='9ee778b1'/>
+    </function-decl>
+    <function-decl name='codec_topic_filter_to_subject' mangled-name='codec_topic_filter_to_subject' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_topic_filter_to_subject'>
+      <parameter type-id='710f4d18'/>
+      <parameter type-id='1cac9236'/>
+      <return type-id='9ee778b1'/>
+    </function-decl>
+    <function-decl name='codec_subject_to_topic' mangled-name='codec_subject_to_topic' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_subject_to_topic'>
+      <parameter type-id='710f4d18'/>
+      <parameter type-id='1cac9236'/>
+      <return type-id='9ee778b1'/>
+    </function-decl>
+    <function-decl name='codec_subject_to_topic_filter' mangled-name='codec_subject_to_topic_filter' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_subject_to_topic_filter'>
+      <parameter type-id='710f4d18'/>
+      <parameter type-id='1cac9236'/>
+      <return type-id='9ee778b1'/>
     </function-decl>
   </abi-instr>
   <abi-instr address-size='64' path='value.c' language='LANG_C11'>
@@ -3643,7 +4216,7 @@
         <var-decl name='awaited' type-id='b59d7dce' visibility='default'/>
       </data-member>
       <data-member access='public' layout-offset-in-bits='320'>
-        <var-decl name='' type-id='ac5ab59d' visibility='default'/>
+        <var-decl name='' type-id='ac5ab59e' visibility='default'/>
       </data-member>
     </class-decl>
     <class-decl name='codec_ws' size-in-bits='1152' is-struct='yes' visibility='default' id='906ed570'>
@@ -3678,7 +4251,7 @@
         <var-decl name='error' type-id='60bb5b30' visibility='default'/>
       </data-member>
     </class-decl>
-    <union-decl name='__anonymous_union__7' size-in-bits='1728' is-anonymous='yes' visibility='default' id='ac5ab59d'>
+    <union-decl name='__anonymous_union__7' size-in-bits='1728' is-anonymous='yes' visibility='default' id='ac5ab59e'>
       <data-member access='public'>
         <var-decl name='client' type-id='84972e55' visibility='default'/>
       </data-member>
@@ -3738,6 +4311,10 @@
       <parameter type-id='c384d321'/>
       <return type-id='48b5725f'/>
     </function-decl>
+    <function-decl name='codec_event_check' mangled-name='codec_event_check' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_event_check'>
+      <parameter type-id='c384d321'/>
+      <return type-id='9ee778b1'/>
+    </function-decl>
     <function-decl name='codec_event_encode' mangled-name='codec_event_encode' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_event_encode'>
       <parameter type-id='c384d321'/>
       <parameter type-id='ae3e8ca6'/>
@@ -3754,6 +4331,165 @@
       <parameter type-id='1cac9236'/>
       <parameter type-id='1cac9236'/>
       <return type-id='976258e3'/>
+    </function-decl>
+  </abi-instr>
+  <abi-instr address-size='64' path='writer_json.c' language='LANG_C11'>
+    <class-decl name='codec_login' size-in-bits='576' is-struct='yes' visibility='default' id='9a572b83'>
+      <data-member access='public' layout-offset-in-bits='0'>
+        <var-decl name='name' type-id='a410b97b' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='128'>
+        <var-decl name='user' type-id='a410b97b' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='256'>
+        <var-decl name='password' type-id='a410b97b' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='384'>
+        <var-decl name='token' type-id='a410b97b' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='512'>
+        <var-decl name='no_echo' type-id='c894953d' visibility='default'/>
+      </data-member>
+    </class-decl>
+    <qualified-type-def type-id='9a572b83' const='yes' id='2f9c29d0'/>
+    <pointer-type-def type-id='2f9c29d0' size-in-bits='64' id='ecd6148e'/>
+    <function-decl name='codec_write_connect' mangled-name='codec_write_connect' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_write_connect'>
+      <parameter type-id='710f4d18'/>
+      <parameter type-id='ecd6148e'/>
+      <return type-id='9ee778b1'/>
+    </function-decl>
+    <function-decl name='codec_write_json_member' mangled-name='codec_write_json_member' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_write_json_member'>
+      <parameter type-id='710f4d18'/>
+      <parameter type-id='1cac9236'/>
+      <parameter type-id='1cac9236'/>
+      <parameter type-id='1cac9236'/>
+      <return type-id='9ee778b1'/>
+    </function-decl>
+  </abi-instr>
+  <abi-instr address-size='64' path='writer_mqtt.c' language='LANG_C11'>
+    <qualified-type-def type-id='c45b3aa8' const='yes' id='77e60a11'/>
+    <pointer-type-def type-id='77e60a11' size-in-bits='64' id='fa221ae1'/>
+    <function-decl name='codec_write_mqtt' mangled-name='codec_write_mqtt' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_write_mqtt'>
+      <parameter type-id='710f4d18'/>
+      <parameter type-id='c22c33f4'/>
+      <return type-id='9ee778b1'/>
+    </function-decl>
+    <function-decl name='codec_write_mqtt_property' mangled-name='codec_write_mqtt_property' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_write_mqtt_property'>
+      <parameter type-id='710f4d18'/>
+      <parameter type-id='2ccf3a7f'/>
+      <return type-id='9ee778b1'/>
+    </function-decl>
+    <function-decl name='codec_write_mqtt_connect' mangled-name='codec_write_mqtt_connect' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_write_mqtt_connect'>
+      <parameter type-id='710f4d18'/>
+      <parameter type-id='b96825af'/>
+      <parameter type-id='1cac9236'/>
+      <parameter type-id='1cac9236'/>
+      <parameter type-id='1cac9236'/>
+      <parameter type-id='149c6638'/>
+      <return type-id='9ee778b1'/>
+    </function-decl>
+    <function-decl name='codec_write_mqtt_ack' mangled-name='codec_write_mqtt_ack' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_write_mqtt_ack'>
+      <parameter type-id='710f4d18'/>
+      <parameter type-id='caaca826'/>
+      <parameter type-id='149c6638'/>
+      <return type-id='9ee778b1'/>
+    </function-decl>
+    <function-decl name='codec_write_mqtt_bare' mangled-name='codec_write_mqtt_bare' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_write_mqtt_bare'>
+      <parameter type-id='710f4d18'/>
+      <parameter type-id='caaca826'/>
+      <return type-id='9ee778b1'/>
+    </function-decl>
+    <function-decl name='codec_write_mqtt_publish' mangled-name='codec_write_mqtt_publish' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_write_mqtt_publish'>
+      <parameter type-id='710f4d18'/>
+      <parameter type-id='b96825af'/>
+      <parameter type-id='fa221ae1'/>
+      <parameter type-id='2ccf3a7f'/>
+      <parameter type-id='b59d7dce'/>
+      <return type-id='9ee778b1'/>
+    </function-decl>
+    <function-decl name='codec_write_mqtt_subscribe' mangled-name='codec_write_mqtt_subscribe' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_write_mqtt_subscribe'>
+      <parameter type-id='710f4d18'/>
+      <parameter type-id='b96825af'/>
+      <parameter type-id='149c6638'/>
+      <parameter type-id='208ebfda'/>
+      <parameter type-id='b59d7dce'/>
+      <return type-id='9ee778b1'/>
+    </function-decl>
+    <function-decl name='codec_write_mqtt_unsubscribe' mangled-name='codec_write_mqtt_unsubscribe' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_write_mqtt_unsubscribe'>
+      <parameter type-id='710f4d18'/>
+      <parameter type-id='b96825af'/>
+      <parameter type-id='149c6638'/>
+      <parameter type-id='208ebfda'/>
+      <parameter type-id='b59d7dce'/>
+      <return type-id='9ee778b1'/>
+    </function-decl>
+  </abi-instr>
+  <abi-instr address-size='64' path='writer_nats.c' language='LANG_C11'>
+    <class-decl name='codec_header' size-in-bits='256' is-struct='yes' visibility='default' id='9c08e247'>
+      <data-member access='public' layout-offset-in-bits='0'>
+        <var-decl name='name' type-id='a410b97b' visibility='default'/>
+      </data-member>
+      <data-member access='public' layout-offset-in-bits='128'>
+        <var-decl name='value' type-id='a410b97b' visibility='default'/>
+      </data-member>
+    </class-decl>
+    <qualified-type-def type-id='7a66ac5d' const='yes' id='d9460a10'/>
+    <pointer-type-def type-id='d9460a10' size-in-bits='64' id='4342194e'/>
+    <qualified-type-def type-id='9c08e247' const='yes' id='1d756cf2'/>
+    <pointer-type-def type-id='1d756cf2' size-in-bits='64' id='37da5808'/>
+    <function-decl name='codec_write_client' mangled-name='codec_write_client' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_write_client'>
+      <parameter type-id='710f4d18'/>
+      <parameter type-id='d7df95d3'/>
+      <return type-id='9ee778b1'/>
+    </function-decl>
+    <function-decl name='codec_write_server' mangled-name='codec_write_server' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_write_server'>
+      <parameter type-id='710f4d18'/>
+      <parameter type-id='1ba12cf7'/>
+      <return type-id='9ee778b1'/>
+    </function-decl>
+    <function-decl name='codec_write_ping' mangled-name='codec_write_ping' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_write_ping'>
+      <parameter type-id='710f4d18'/>
+      <return type-id='9ee778b1'/>
+    </function-decl>
+    <function-decl name='codec_write_pong' mangled-name='codec_write_pong' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_write_pong'>
+      <parameter type-id='710f4d18'/>
+      <return type-id='9ee778b1'/>
+    </function-decl>
+    <function-decl name='codec_write_subscribe' mangled-name='codec_write_subscribe' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_write_subscribe'>
+      <parameter type-id='710f4d18'/>
+      <parameter type-id='1cac9236'/>
+      <parameter type-id='1cac9236'/>
+      <parameter type-id='1cac9236'/>
+      <return type-id='9ee778b1'/>
+    </function-decl>
+    <function-decl name='codec_write_unsubscribe' mangled-name='codec_write_unsubscribe' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_write_unsubscribe'>
+      <parameter type-id='710f4d18'/>
+      <parameter type-id='1cac9236'/>
+      <parameter type-id='8f92235e'/>
+      <return type-id='9ee778b1'/>
+    </function-decl>
+    <function-decl name='codec_write_pub' mangled-name='codec_write_pub' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_write_pub'>
+      <parameter type-id='710f4d18'/>
+      <parameter type-id='4342194e'/>
+      <parameter type-id='1cac9236'/>
+      <parameter type-id='1cac9236'/>
+      <return type-id='9ee778b1'/>
+    </function-decl>
+    <function-decl name='codec_write_msg' mangled-name='codec_write_msg' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_write_msg'>
+      <parameter type-id='710f4d18'/>
+      <parameter type-id='ac0e7320'/>
+      <parameter type-id='1cac9236'/>
+      <parameter type-id='1cac9236'/>
+      <return type-id='9ee778b1'/>
+    </function-decl>
+    <function-decl name='codec_write_publish' mangled-name='codec_write_publish' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_write_publish'>
+      <parameter type-id='710f4d18'/>
+      <parameter type-id='1cac9236'/>
+      <parameter type-id='1cac9236'/>
+      <parameter type-id='37da5808'/>
+      <parameter type-id='b59d7dce'/>
+      <parameter type-id='1cac9236'/>
+      <return type-id='9ee778b1'/>
     </function-decl>
   </abi-instr>
   <abi-instr address-size='64' path='ws.c' language='LANG_C11'>
@@ -3783,6 +4519,10 @@
     <function-decl name='codec_ws_close_code_valid' mangled-name='codec_ws_close_code_valid' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_ws_close_code_valid'>
       <parameter type-id='f0981eec'/>
       <return type-id='c894953d'/>
+    </function-decl>
+    <function-decl name='codec_ws_check' mangled-name='codec_ws_check' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_ws_check'>
+      <parameter type-id='06d590c8'/>
+      <return type-id='9ee778b1'/>
     </function-decl>
     <function-decl name='codec_ws_encode_head' mangled-name='codec_ws_encode_head' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_ws_encode_head'>
       <parameter type-id='06d590c8'/>

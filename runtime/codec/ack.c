@@ -2,6 +2,7 @@
 #include "codec/ack_text.h"
 #include "codec/bytes.h"
 #include "codec/text_lex.h"
+#include <midge/refusal.h>
 
 /* White space as Go's TrimSpace has it for ASCII. */
 static bool is_space(uint8_t c)
@@ -49,6 +50,28 @@ bool codec_ack_delay(slice rest, int64_t *ns)
     return ok;
 }
 
+enum codec_refusal codec_ack_check(const struct codec_ack *ack)
+{
+    bool ok = false;
+    switch (ack->kind) {
+    case CODEC_ACK_ACK:
+    case CODEC_ACK_PROGRESS:
+        ok = ack->rest.len == 0;
+        break;
+    case CODEC_ACK_NAK:
+    case CODEC_ACK_NEXT:
+    case CODEC_ACK_TERM:
+        ok = trim(ack->rest).len == ack->rest.len;
+        break;
+    case CODEC_ACK_UNKNOWN:
+        ok = codec_ack_read(ack->rest).kind == CODEC_ACK_UNKNOWN;
+        break;
+    default:
+        return CODEC_REFUSED_KIND;
+    }
+    return ok ? CODEC_ACCEPTED : CODEC_REFUSED_TEXT;
+}
+
 size_t codec_ack_encode(const struct codec_ack *ack, uint8_t *out, size_t cap)
 {
     static const slice words[] = {
@@ -56,6 +79,8 @@ size_t codec_ack_encode(const struct codec_ack *ack, uint8_t *out, size_t cap)
         [CODEC_ACK_PROGRESS] = {(const uint8_t *)"+WPI", 4}, [CODEC_ACK_NEXT] = {(const uint8_t *)"+NXT", 4},
         [CODEC_ACK_TERM] = {(const uint8_t *)"+TERM", 5},    [CODEC_ACK_UNKNOWN] = {NULL, 0},
     };
+    if (codec_ack_check(ack) != CODEC_ACCEPTED)
+        return 0;
     slice word = words[ack->kind];
     bool blank = word.len > 0 && ack->rest.len > 0;
     size_t n = word.len + (blank ? 1 : 0) + ack->rest.len;
@@ -168,8 +193,24 @@ static size_t longest_reply(const struct codec_ack_reply *r)
            ACK_NUMBERS_MAX;
 }
 
+static bool has_dot(slice name)
+{
+    return name.len > 0 && memchr(name.ptr, '.', name.len) != NULL;
+}
+
+enum codec_refusal codec_ack_reply_check(const struct codec_ack_reply *r)
+{
+    if (has_dot(r->stream) || has_dot(r->consumer) ||
+        (r->v2 && (has_dot(r->domain) || has_dot(r->account_hash))))
+        return CODEC_REFUSED_TEXT;
+    uint64_t all = r->delivered | r->stream_seq | r->consumer_seq | (uint64_t)r->timestamp | r->pending;
+    return all > INT64_MAX ? CODEC_REFUSED_NUMBER : CODEC_ACCEPTED;
+}
+
 size_t codec_ack_reply_encode(const struct codec_ack_reply *r, uint8_t *out, size_t cap)
 {
+    if (codec_ack_reply_check(r) != CODEC_ACCEPTED)
+        return 0;
     struct sink s = {NULL, 0};
     if (longest_reply(r) > cap) {
         put_reply(&s, r);

@@ -35,7 +35,7 @@ const char *codec_client_error_text(enum codec_client_error kind)
     case CODEC_CLIENT_UNSUB_ARGS:
         return "UNSUB takes a subscription id and perhaps a maximum";
     }
-    return "unknown error";
+    return (int)kind == CODEC_READER_TOO_LARGE ? "a message is larger than the buffer" : "unknown error";
 }
 
 /* ---------------------------------------------------------------------------------------- errors */

@@ -1,8 +1,8 @@
 /* Encoders of both directions of the client protocol. An event is first run through a sink that only counts.
  */
 #include "codec/line_private.h"
+#include "codec/payload_rules.h"
 #include "codec/sink.h"
-#include <midge/client.h>
 
 /* --------------------------------------------------------------------------- what can be written */
 
@@ -37,83 +37,96 @@ static bool is_text(slice s)
     return s.len > 0 && s.ptr[0] != ' ' && s.ptr[0] != '\t' && !has_any(slice_from(s, 1), "\n");
 }
 
-/* Digits as written, which must say the same as the value, or none. */
-static bool is_size(slice digits, uint32_t value)
+/* Writes the digits that the parser found if they still say the value, so that leading zeros survive. */
+static void put_size(struct sink *s, slice digits, size_t value)
 {
     uint32_t written;
-    return value <= CODEC_MAX_SIZE &&
-           (digits.len == 0 || (codec_line_number(digits, &written) && written == value));
-}
-
-static void put_size(struct sink *s, slice digits, uint32_t value)
-{
-    if (digits.len > 0)
+    if (codec_line_number(digits, &written) && written == value)
         sink_put(s, digits);
     else
         sink_number(s, value);
 }
 
-/* A payload without its CRLF was given in full, or not at all. */
-static bool is_payload(bool complete, slice payload, uint32_t size, uint32_t hdr_size)
+static enum codec_refusal check_text(slice text)
 {
-    return hdr_size <= size && (!complete || payload.len == size);
+    return is_text(text) ? CODEC_ACCEPTED : CODEC_REFUSED_TEXT;
+}
+
+static enum codec_refusal check_subjects(slice subject, slice reply)
+{
+    if (!is_pub_name(subject, true))
+        return CODEC_REFUSED_SUBJECT;
+    return reply.len == 0 || is_pub_name(reply, false) ? CODEC_ACCEPTED : CODEC_REFUSED_REPLY;
 }
 
 /* ------------------------------------------------------------------------------ client to server */
 
 /* A value counts even if the caller has forgotten its flag. */
-static bool has_reply(const struct codec_client_pub *pub)
-{
-    return pub->has_reply || pub->reply.len > 0;
-}
-
 static bool has_max(const struct codec_client_unsub *unsub)
 {
     return unsub->has_max || unsub->max > 0;
 }
 
-static bool can_pub(const struct codec_client_pub *pub)
+static bool is_number(slice text)
 {
-    return is_pub_name(pub->subject, true) && (!has_reply(pub) || is_pub_name(pub->reply, false)) &&
-           is_size(pub->size_text, pub->size) && is_size(pub->hdr_text, pub->hdr_size) &&
-           is_payload(pub->payload_complete, pub->payload, pub->size, pub->hdr_size);
+    uint32_t value;
+    return codec_line_number(text, &value);
 }
 
-/* A maximum that is none is written, too; but it must not look like one. */
-static bool can_unsub(const struct codec_client_unsub *unsub)
+static enum codec_refusal check_pub(const struct codec_client_pub *pub, bool headers)
 {
-    uint32_t written;
-    if (!is_name(unsub->sid) || (unsub->max_text.len > 0 && !is_name(unsub->max_text)))
-        return false;
-    return has_max(unsub) ? is_size(unsub->max_text, unsub->max)
-                          : !codec_line_number(unsub->max_text, &written);
+    enum codec_refusal why = check_subjects(pub->subject, pub->reply);
+    if (why != CODEC_ACCEPTED)
+        return why;
+    if (!headers && pub->hdr_size > 0) /* its headers would arrive as part of the body */
+        return CODEC_REFUSED_HEADER_SIZE;
+    return payload_check(pub->payload_complete, pub->payload, pub->size, pub->hdr_size);
 }
 
-static bool can_encode_client(const struct codec_client_event *ev)
+static enum codec_refusal check_sub(const struct codec_client_sub *sub)
+{
+    if (!is_name(sub->subject))
+        return CODEC_REFUSED_SUBJECT;
+    if (sub->queue.len > 0 && !is_name(sub->queue))
+        return CODEC_REFUSED_QUEUE;
+    return is_name(sub->sid) ? CODEC_ACCEPTED : CODEC_REFUSED_SID;
+}
+
+/* Without a maximum, a max_text that is no number is written as the parser found it. One that is a number is
+ * left over in a parsed event whose maximum was cleared. In a built event, omitting it would lose it. */
+static enum codec_refusal check_unsub(const struct codec_client_unsub *unsub)
+{
+    if (!is_name(unsub->sid))
+        return CODEC_REFUSED_SID;
+    if (has_max(unsub) || unsub->max_text.len == 0)
+        return unsub->max <= CODEC_MAX_SIZE ? CODEC_ACCEPTED : CODEC_REFUSED_NUMBER;
+    bool ok = is_number(unsub->max_text) ? unsub->line.len > 0 : is_name(unsub->max_text);
+    return ok ? CODEC_ACCEPTED : CODEC_REFUSED_TEXT;
+}
+
+enum codec_refusal codec_client_check(const struct codec_client_event *ev)
 {
     switch (ev->kind) {
     case CODEC_CLIENT_CONNECT:
     case CODEC_CLIENT_INFO:
     case CODEC_CLIENT_ERR:
-        return is_text(ev->text);
-    case CODEC_CLIENT_PUB: /* its headers would arrive as part of the body */
-        return ev->pub.hdr_size == 0 && can_pub(&ev->pub);
+        return check_text(ev->text);
+    case CODEC_CLIENT_PUB:
     case CODEC_CLIENT_HPUB:
-        return can_pub(&ev->pub);
-    case CODEC_CLIENT_HMSG:
-        return is_text(ev->pub.line);
+        return check_pub(&ev->pub, ev->kind == CODEC_CLIENT_HPUB);
+    case CODEC_CLIENT_HMSG: /* its size is always 0 */
+        return ev->pub.payload.len > 0 ? CODEC_REFUSED_PAYLOAD_SIZE : check_text(ev->pub.line);
     case CODEC_CLIENT_SUB:
-        return is_name(ev->sub.subject) && (ev->sub.queue.len == 0 || is_name(ev->sub.queue)) &&
-               is_name(ev->sub.sid);
+        return check_sub(&ev->sub);
     case CODEC_CLIENT_UNSUB:
-        return can_unsub(&ev->unsub);
+        return check_unsub(&ev->unsub);
     case CODEC_CLIENT_PAYLOAD:
     case CODEC_CLIENT_PING:
     case CODEC_CLIENT_PONG:
     case CODEC_CLIENT_OK:
-        return true;
+        return CODEC_ACCEPTED;
     }
-    return false;
+    return CODEC_REFUSED_KIND;
 }
 
 static void put_pub(struct sink *s, const struct codec_client_event *ev)
@@ -122,7 +135,7 @@ static void put_pub(struct sink *s, const struct codec_client_event *ev)
     sink_put(s, ev->kind == CODEC_CLIENT_HPUB ? SLICE_LIT("HPUB ") : SLICE_LIT("PUB "));
     sink_put(s, pub->subject);
     sink_byte(s, ' ');
-    if (has_reply(pub)) {
+    if (pub->reply.len > 0) {
         sink_put(s, pub->reply);
         sink_byte(s, ' ');
     }
@@ -130,7 +143,7 @@ static void put_pub(struct sink *s, const struct codec_client_event *ev)
         put_size(s, pub->hdr_text, pub->hdr_size);
         sink_byte(s, ' ');
     }
-    put_size(s, pub->size_text, pub->size);
+    put_size(s, pub->size_text, payload_size(pub->payload, pub->size));
     sink_lit(s, "\r\n");
 }
 
@@ -163,9 +176,12 @@ static void put_unsub(struct sink *s, const struct codec_client_unsub *unsub)
 {
     sink_lit(s, "UNSUB ");
     sink_put(s, unsub->sid);
-    if (has_max(unsub) || unsub->max_text.len > 0) {
+    if (has_max(unsub)) {
         sink_byte(s, ' ');
         put_size(s, unsub->max_text, unsub->max);
+    } else if (unsub->max_text.len > 0 && !is_number(unsub->max_text)) {
+        sink_byte(s, ' ');
+        sink_put(s, unsub->max_text);
     }
     sink_lit(s, "\r\n");
 }
@@ -185,7 +201,7 @@ static void put_client(struct sink *s, const struct codec_client_event *ev)
     case CODEC_CLIENT_PUB:
     case CODEC_CLIENT_HPUB:
         put_pub(s, ev);
-        if (ev->pub.payload_complete)
+        if (payload_is_written(ev->pub.payload_complete, ev->pub.payload))
             put_payload(s, ev->pub.payload);
         break;
     case CODEC_CLIENT_HMSG:
@@ -216,7 +232,7 @@ static void put_client(struct sink *s, const struct codec_client_event *ev)
 
 size_t codec_client_encode(const struct codec_client_event *event, uint8_t *out, size_t cap)
 {
-    if (!can_encode_client(event))
+    if (codec_client_check(event) != CODEC_ACCEPTED)
         return 0;
     struct sink s = {NULL, 0};
     put_client(&s, event);
@@ -243,30 +259,39 @@ static bool is_error(slice text)
     return !has_any(bare ? slice_from(text, 1) : text, "\n");
 }
 
-static bool can_encode_server(const struct codec_server_event *ev)
+static enum codec_refusal check_msg(const struct codec_server_msg *m, bool headers)
 {
-    const struct codec_server_msg *m = &ev->msg;
+    enum codec_refusal why = check_subjects(m->subject, m->reply);
+    if (why != CODEC_ACCEPTED)
+        return why;
+    if (!is_pub_name(m->sid, false))
+        return CODEC_REFUSED_SID;
+    if (!headers && m->hdr_size > 0)
+        return CODEC_REFUSED_HEADER_SIZE;
+    return payload_check(m->payload_complete, m->payload, m->size, m->hdr_size);
+}
+
+enum codec_refusal codec_server_check(const struct codec_server_event *ev)
+{
     switch (ev->kind) {
     case CODEC_SERVER_INFO:
-        return is_text(ev->text);
+        return check_text(ev->text);
     case CODEC_SERVER_ERR:
-        return is_error(ev->text);
+        return is_error(ev->text) ? CODEC_ACCEPTED : CODEC_REFUSED_TEXT;
     case CODEC_SERVER_MSG:
     case CODEC_SERVER_HMSG:
-        return (ev->kind == CODEC_SERVER_HMSG || m->hdr_size == 0) && is_pub_name(m->subject, true) &&
-               is_pub_name(m->sid, false) && (m->reply.len == 0 || is_pub_name(m->reply, false)) &&
-               is_size(m->size_text, m->size) && is_size(m->hdr_text, m->hdr_size) &&
-               is_payload(m->payload_complete, m->payload, m->size, m->hdr_size);
+        return check_msg(&ev->msg, ev->kind == CODEC_SERVER_HMSG);
     case CODEC_SERVER_PAYLOAD:
     case CODEC_SERVER_PING:
     case CODEC_SERVER_PONG:
     case CODEC_SERVER_OK:
-        return true;
+        return CODEC_ACCEPTED;
     }
-    return false;
+    return CODEC_REFUSED_KIND;
 }
 
-static void put_msg_line(struct sink *s, const struct codec_server_msg *m, bool headers)
+/* Writes a MSG or HMSG up to its sizes. */
+static void put_msg_names(struct sink *s, const struct codec_server_msg *m, bool headers)
 {
     sink_put(s, headers ? SLICE_LIT("HMSG ") : SLICE_LIT("MSG "));
     sink_put(s, m->subject);
@@ -277,11 +302,16 @@ static void put_msg_line(struct sink *s, const struct codec_server_msg *m, bool 
         sink_put(s, m->reply);
         sink_byte(s, ' ');
     }
+}
+
+static void put_msg_line(struct sink *s, const struct codec_server_msg *m, bool headers)
+{
+    put_msg_names(s, m, headers);
     if (headers) {
         put_size(s, m->hdr_text, m->hdr_size);
         sink_byte(s, ' ');
     }
-    put_size(s, m->size_text, m->size);
+    put_size(s, m->size_text, payload_size(m->payload, m->size));
     sink_lit(s, "\r\n");
 }
 
@@ -307,7 +337,7 @@ static void put_server(struct sink *s, const struct codec_server_event *ev)
     case CODEC_SERVER_MSG:
     case CODEC_SERVER_HMSG:
         put_msg_line(s, &ev->msg, ev->kind == CODEC_SERVER_HMSG);
-        if (ev->msg.payload_complete)
+        if (payload_is_written(ev->msg.payload_complete, ev->msg.payload))
             put_payload(s, ev->msg.payload);
         break;
     case CODEC_SERVER_PAYLOAD:
@@ -327,7 +357,7 @@ static void put_server(struct sink *s, const struct codec_server_event *ev)
 
 size_t codec_server_encode(const struct codec_server_event *event, uint8_t *out, size_t cap)
 {
-    if (!can_encode_server(event))
+    if (codec_server_check(event) != CODEC_ACCEPTED)
         return 0;
     struct sink s = {NULL, 0};
     put_server(&s, event);
@@ -338,14 +368,33 @@ size_t codec_server_encode(const struct codec_server_event *event, uint8_t *out,
     return s.len;
 }
 
+static void put_trusted_size(struct sink *s, slice digits, uint32_t value)
+{
+    if (digits.len > 0)
+        sink_put(s, digits);
+    else
+        sink_number(s, value);
+}
+
+static void put_trusted_line(struct sink *s, const struct codec_server_msg *m)
+{
+    bool headers = m->hdr_text.len > 0 || m->hdr_size > 0;
+    put_msg_names(s, m, headers);
+    if (headers) {
+        put_trusted_size(s, m->hdr_text, m->hdr_size);
+        sink_byte(s, ' ');
+    }
+    put_trusted_size(s, m->size_text, m->size);
+    sink_lit(s, "\r\n");
+}
+
 size_t codec_server_msg_line(const struct codec_server_msg *msg, uint8_t *out, size_t cap)
 {
-    bool headers = msg->hdr_text.len > 0 || msg->hdr_size > 0;
     struct sink s = {NULL, 0};
-    put_msg_line(&s, msg, headers);
+    put_trusted_line(&s, msg);
     if (s.len > cap)
         return s.len;
     s = (struct sink){out, 0};
-    put_msg_line(&s, msg, headers);
+    put_trusted_line(&s, msg);
     return s.len;
 }

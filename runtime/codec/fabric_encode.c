@@ -1,6 +1,7 @@
 /* fabric_encode.c: events between servers as bytes; the inverse of fabric.c. */
 #include "codec/bytes.h"
 #include "codec/fabric.h"
+#include "codec/payload_rules.h"
 #include "codec/sink.h"
 
 static const char *const verb_names[] = {
@@ -17,19 +18,36 @@ const char *codec_fabric_verb_name(enum codec_fabric_verb verb)
     return verb_names[verb];
 }
 
-/* The verbs that the grammar of each dialect knows. */
-static bool knows(enum codec_fabric_dialect dialect, enum codec_fabric_verb verb)
+/* Returns the kind of event that the dialect's parser makes of a verb, or 0 if it does not know the verb. */
+static unsigned kind_of(enum codec_fabric_dialect dialect, enum codec_fabric_verb verb)
 {
-    switch (verb) {
-    case CODEC_VERB_NONE:
-        return false;
-    case CODEC_VERB_LS_ADD:
-    case CODEC_VERB_LS_DEL:
-    case CODEC_VERB_LMSG:
-        return dialect != CODEC_GATEWAY;
-    default:
-        return true;
-    }
+    static const uint8_t kinds[] = {
+        [CODEC_VERB_CONNECT] = CODEC_FABRIC_CONNECT,
+        [CODEC_VERB_INFO] = CODEC_FABRIC_INFO,
+        [CODEC_VERB_PING] = CODEC_FABRIC_PING,
+        [CODEC_VERB_PONG] = CODEC_FABRIC_PONG,
+        [CODEC_VERB_OK] = CODEC_FABRIC_OK,
+        [CODEC_VERB_ERR] = CODEC_FABRIC_ERR,
+        [CODEC_VERB_RS_ADD] = CODEC_FABRIC_SUB,
+        [CODEC_VERB_RS_DEL] = CODEC_FABRIC_UNSUB,
+        [CODEC_VERB_LS_ADD] = CODEC_FABRIC_SUB,
+        [CODEC_VERB_LS_DEL] = CODEC_FABRIC_UNSUB,
+        [CODEC_VERB_SUB] = CODEC_FABRIC_SUB,
+        [CODEC_VERB_UNSUB] = CODEC_FABRIC_UNSUB,
+        [CODEC_VERB_A_ADD] = CODEC_FABRIC_ACCOUNT_ADD,
+        [CODEC_VERB_A_DEL] = CODEC_FABRIC_ACCOUNT_DEL,
+        [CODEC_VERB_RMSG] = CODEC_FABRIC_MSG,
+        [CODEC_VERB_HMSG] = CODEC_FABRIC_MSG,
+        [CODEC_VERB_LMSG] = CODEC_FABRIC_MSG,
+    };
+    if ((size_t)verb >= sizeof(kinds))
+        return 0;
+    if (dialect == CODEC_GATEWAY &&
+        (verb == CODEC_VERB_LS_ADD || verb == CODEC_VERB_LS_DEL || verb == CODEC_VERB_LMSG))
+        return 0;
+    if (dialect == CODEC_ROUTE && (verb == CODEC_VERB_SUB || verb == CODEC_VERB_UNSUB))
+        return CODEC_FABRIC_IGNORED;
+    return kinds[verb];
 }
 
 static bool has_any(slice s, const char *bytes)
@@ -61,33 +79,74 @@ static bool has_header_size(enum codec_fabric_dialect dialect, enum codec_fabric
     return verb == CODEC_VERB_HMSG || (dialect == CODEC_ROUTE && verb == CODEC_VERB_LMSG);
 }
 
-/* Forms without a header size have no headers. */
-static bool can_msg(const struct codec_fabric_msg *m, bool has_hdr)
+/* Checks what stands before the subject. Whether a route names accounts, and the origin of an LS-, depends on
+ * what its ends have agreed. */
+static bool is_lead(enum codec_fabric_dialect dialect, enum codec_fabric_verb verb, slice origin,
+                    slice account)
 {
-    return (has_hdr || m->hdr_size == 0) && m->subject.len > 0 && is_name(m->subject) && is_name(m->origin) &&
-           is_name(m->account) && is_name(m->reply) && m->has_reply == (m->reply.len > 0) &&
-           m->size <= CODEC_MAX_SIZE && m->hdr_size <= m->size &&
-           (!m->payload_complete || m->payload.len == m->size);
+    bool needs_origin = dialect == CODEC_ROUTE && (verb == CODEC_VERB_LS_ADD || verb == CODEC_VERB_LMSG);
+    if (origin.len == 0
+            ? needs_origin
+            : !is_name(origin) || !(needs_origin || (dialect == CODEC_ROUTE && verb == CODEC_VERB_LS_DEL)))
+        return false;
+    return account.len == 0 ? dialect != CODEC_GATEWAY : dialect != CODEC_LEAF && is_name(account);
 }
 
-static bool can_encode(enum codec_fabric_dialect dialect, const struct codec_fabric_event *e)
+static enum codec_refusal check_msg(enum codec_fabric_dialect dialect, const struct codec_fabric_event *e)
+{
+    const struct codec_fabric_msg *m = &e->msg;
+    if (m->subject.len == 0 || !is_name(m->subject))
+        return CODEC_REFUSED_SUBJECT;
+    if (!is_name(m->reply))
+        return CODEC_REFUSED_REPLY;
+    if (!is_lead(dialect, e->verb, m->origin, m->account))
+        return CODEC_REFUSED_ACCOUNT;
+    if (m->hdr_size > 0 && !has_header_size(dialect, e->verb))
+        return CODEC_REFUSED_HEADER_SIZE;
+    return payload_check(m->payload_complete, m->payload, m->size, m->hdr_size);
+}
+
+static enum codec_refusal check_interest(enum codec_fabric_dialect dialect,
+                                         const struct codec_fabric_event *e)
 {
     const struct codec_fabric_interest *i = &e->interest;
+    if (i->subject.len == 0 || !is_name(i->subject))
+        return CODEC_REFUSED_SUBJECT;
+    if (!is_name(i->queue))
+        return CODEC_REFUSED_QUEUE;
+    if (!is_lead(dialect, e->verb, i->origin, i->account))
+        return CODEC_REFUSED_ACCOUNT;
+    return i->weight <= CODEC_MAX_SIZE ? CODEC_ACCEPTED : CODEC_REFUSED_NUMBER;
+}
+
+/* A route refuses a client's UNSUB with more than two arguments. */
+static bool has_too_many_words(const struct codec_fabric_event *e)
+{
+    slice rest = e->text, word;
+    size_t count = 0;
+    while (e->verb == CODEC_VERB_UNSUB && codec_fabric_queue_next(&rest, &word))
+        count++;
+    return count > 2;
+}
+
+enum codec_refusal codec_fabric_check(enum codec_fabric_dialect dialect, const struct codec_fabric_event *e)
+{
+    if (e->kind == CODEC_FABRIC_PAYLOAD)
+        return CODEC_ACCEPTED;
+    if (dialect < CODEC_ROUTE || dialect > CODEC_LEAF || e->kind == 0 || kind_of(dialect, e->verb) != e->kind)
+        return CODEC_REFUSED_KIND;
     switch (e->kind) {
-    case CODEC_FABRIC_PAYLOAD:
-        return true;
+    case CODEC_FABRIC_MSG:
+        return check_msg(dialect, e);
+    case CODEC_FABRIC_SUB:
+    case CODEC_FABRIC_UNSUB:
+        return check_interest(dialect, e);
     case CODEC_FABRIC_PING:
     case CODEC_FABRIC_PONG:
     case CODEC_FABRIC_OK:
-        return knows(dialect, e->verb);
-    case CODEC_FABRIC_SUB:
-    case CODEC_FABRIC_UNSUB:
-        return knows(dialect, e->verb) && i->subject.len > 0 && is_name(i->subject) && is_name(i->origin) &&
-               is_name(i->account) && is_name(i->queue) && i->weight <= CODEC_MAX_SIZE;
-    case CODEC_FABRIC_MSG:
-        return knows(dialect, e->verb) && can_msg(&e->msg, has_header_size(dialect, e->verb));
+        return CODEC_ACCEPTED;
     default: /* CONNECT, INFO, -ERR, A+, A-, ignored ones */
-        return knows(dialect, e->verb) && is_text(e->text);
+        return is_text(e->text) && !has_too_many_words(e) ? CODEC_ACCEPTED : CODEC_REFUSED_TEXT;
     }
 }
 
@@ -125,11 +184,10 @@ static void put_queues(struct sink *s, slice queues)
         put_word(s, queue);
 }
 
-/* The list counts even if the caller has forgotten queue_count. */
 static bool has_queues(const struct codec_fabric_msg *m)
 {
     slice rest = m->queues, first;
-    return m->queue_count > 0 || (rest.len > 0 && codec_fabric_queue_next(&rest, &first));
+    return rest.len > 0 && codec_fabric_queue_next(&rest, &first);
 }
 
 static void put_msg(struct sink *s, enum codec_fabric_dialect dialect, const struct codec_fabric_event *e)
@@ -139,7 +197,7 @@ static void put_msg(struct sink *s, enum codec_fabric_dialect dialect, const str
     put_word(s, m->account);
     put_word(s, m->subject);
     if (has_queues(m)) {
-        sink_put(s, m->has_reply ? SLICE_LIT(" +") : SLICE_LIT(" |"));
+        sink_put(s, m->reply.len > 0 ? SLICE_LIT(" +") : SLICE_LIT(" |"));
         put_word(s, m->reply);
         put_queues(s, m->queues);
     } else {
@@ -147,12 +205,13 @@ static void put_msg(struct sink *s, enum codec_fabric_dialect dialect, const str
     }
     if (has_header_size(dialect, e->verb))
         put_size(s, m->hdr_size);
-    put_size(s, m->size);
+    put_size(s, payload_size(m->payload, m->size));
 }
 
 static void put_event(struct sink *s, enum codec_fabric_dialect dialect, const struct codec_fabric_event *e)
 {
-    sink_put(s, slice_str(verb_names[e->verb]));
+    if (e->kind != CODEC_FABRIC_PAYLOAD)
+        sink_put(s, slice_str(verb_names[e->verb]));
     switch (e->kind) {
     case CODEC_FABRIC_PING:
     case CODEC_FABRIC_PONG:
@@ -164,7 +223,7 @@ static void put_event(struct sink *s, enum codec_fabric_dialect dialect, const s
         break;
     case CODEC_FABRIC_MSG:
         put_msg(s, dialect, e);
-        if (e->msg.payload_complete) {
+        if (payload_is_written(e->msg.payload_complete, e->msg.payload)) {
             sink_lit(s, "\r\n");
             sink_put(s, e->msg.payload);
         }
@@ -182,11 +241,11 @@ static void put_event(struct sink *s, enum codec_fabric_dialect dialect, const s
 size_t codec_fabric_encode(enum codec_fabric_dialect dialect, const struct codec_fabric_event *e,
                            uint8_t *out, size_t cap)
 {
-    if (!can_encode(dialect, e))
+    if (codec_fabric_check(dialect, e) != CODEC_ACCEPTED)
         return 0;
     struct sink s = {NULL, 0};
-    bool fits =
-        e->kind == CODEC_FABRIC_MSG && !e->msg.payload_complete && codec_fabric_msg_room(&e->msg) <= cap;
+    bool fits = e->kind == CODEC_FABRIC_MSG && !payload_is_written(e->msg.payload_complete, e->msg.payload) &&
+                codec_fabric_msg_room(&e->msg) <= cap;
     if (!fits) /* count first */
         put_event(&s, dialect, e);
     if (s.len > cap)

@@ -11,7 +11,7 @@ const char *codec_headers_error_text(enum codec_headers_error kind)
     case CODEC_HEADERS_CODE:
         return "the status is not three digits";
     case CODEC_HEADERS_NAME:
-        return "a header name is empty or has a byte that is not visible ASCII";
+        return "a header name is empty, begins with a blank or has a control byte";
     case CODEC_HEADERS_EOL:
         return "CR without LF, or LF without CR";
     }
@@ -108,8 +108,48 @@ bool codec_headers_get(slice block, slice name, slice *value)
 #define VERSION "NATS/1.0"
 #define CRLF    "\r\n"
 
+bool codec_headers_name_is_valid(slice name)
+{
+    for (size_t i = 0; i < name.len; i++) {
+        if (name.ptr[i] < ' ' || name.ptr[i] == ':' || name.ptr[i] == 0x7f)
+            return false;
+    }
+    return name.len > 0 && name.ptr[0] != ' ';
+}
+
+static bool is_blank(uint8_t c)
+{
+    return c == ' ' || c == '\t';
+}
+
+bool codec_headers_value_is_valid(slice value)
+{
+    return value.len == 0 ||
+           (!is_blank(value.ptr[0]) && !is_blank(value.ptr[value.len - 1]) &&
+            memchr(value.ptr, '\r', value.len) == NULL && memchr(value.ptr, '\n', value.len) == NULL);
+}
+
+bool codec_headers_block_is_valid(slice block)
+{
+    struct codec_headers parser = {0};
+    struct codec_headers_event event;
+    while (codec_headers_next(&parser, &block, &event) == CODEC_EVENT) {
+        if (event.kind == CODEC_HEADERS_END)
+            return block.len == 0;
+    }
+    return false;
+}
+
+/* No output has this much room, so codec_out_ok is false from now on. */
+static void fail_output(struct codec_out *out)
+{
+    out->len = SIZE_MAX;
+}
+
 void codec_headers_begin(struct codec_out *out, unsigned status, slice description)
 {
+    if (status > 999 || (status != 0 && !codec_headers_value_is_valid(description)))
+        fail_output(out);
     codec_out_put(out, SLICE_LIT(VERSION));
     if (status != 0) {
         char code[4] = {' ', (char)('0' + status / 100 % 10), (char)('0' + status / 10 % 10),
@@ -123,7 +163,7 @@ void codec_headers_begin(struct codec_out *out, unsigned status, slice descripti
     codec_out_put(out, SLICE_LIT(CRLF));
 }
 
-void codec_headers_field(struct codec_out *out, slice name, slice value)
+void codec_headers_field_unchecked(struct codec_out *out, slice name, slice value)
 {
     uint8_t *p = codec_out_room(out, name.len + value.len + 4);
     if (p == NULL)
@@ -135,6 +175,14 @@ void codec_headers_field(struct codec_out *out, slice name, slice value)
     bytes_copy(p, value.ptr, value.len);
     p[value.len] = '\r';
     p[value.len + 1] = '\n';
+}
+
+void codec_headers_field(struct codec_out *out, slice name, slice value)
+{
+    if (codec_headers_name_is_valid(name) && codec_headers_value_is_valid(value))
+        codec_headers_field_unchecked(out, name, value);
+    else
+        fail_output(out);
 }
 
 void codec_headers_end(struct codec_out *out)
@@ -188,6 +236,18 @@ void codec_headers_strip(struct codec_out *out, slice block, slice name)
 
 void codec_headers_set(struct codec_out *out, slice block, slice name, slice value)
 {
+    if (block.len == 0)
+        codec_headers_begin(out, 0, SLICE_EMPTY);
+    else if (codec_headers_block_is_valid(block))
+        codec_headers_strip(out, slice_first(block, block.len - 2), name); /* up to the empty line */
+    else
+        fail_output(out);
+    codec_headers_field(out, name, value);
+    codec_headers_end(out);
+}
+
+void codec_headers_set_unchecked(struct codec_out *out, slice block, slice name, slice value)
+{
     struct pieces p = without(block, name);
     if (is_bare(&p)) {
         codec_headers_begin(out, 0, SLICE_EMPTY);
@@ -199,6 +259,6 @@ void codec_headers_set(struct codec_out *out, slice block, slice name, slice val
         codec_out_put(out, p.before);
         codec_out_put(out, p.after);
     }
-    codec_headers_field(out, name, value);
+    codec_headers_field_unchecked(out, name, value);
     codec_headers_end(out);
 }

@@ -3,6 +3,7 @@
 #include "codec/bytes.h"
 #include "codec/http_line.h"
 #include "codec/sink.h"
+#include <midge/refusal.h>
 
 enum phase {
     START,
@@ -406,27 +407,58 @@ static bool is_word(slice s)
     return s.len > 0 && is_text(s) && memchr(s.ptr, ' ', s.len) == NULL && memchr(s.ptr, '\t', s.len) == NULL;
 }
 
-static bool can_encode(const struct codec_http_event *e, bool chunked)
+/* A method or a header's name: a token of RFC 9110. */
+static bool is_token(slice s)
 {
+    static const char delimiters[] = "\"(),/:;<=>?@[\\]{}";
+    for (size_t i = 0; i < s.len; i++) {
+        if (s.ptr[i] <= ' ' || s.ptr[i] >= 0x7f || memchr(delimiters, s.ptr[i], sizeof(delimiters)) != NULL)
+            return false;
+    }
+    return s.len > 0;
+}
+
+static enum codec_refusal check_header(const struct codec_http_header *h, bool in_head)
+{
+    uint64_t length;
+    if (!is_token(h->name))
+        return CODEC_REFUSED_HEADER_NAME;
+    slice v = h->value;
+    bool ok = is_text(v) && (v.len == 0 || (v.ptr[0] > ' ' && v.ptr[v.len - 1] > ' '));
+    if (in_head && bytes_equal_folded(h->name, SLICE_LIT("content-length")))
+        ok = read_length(v, &length);
+    else if (in_head && bytes_equal_folded(h->name, SLICE_LIT("transfer-encoding")))
+        ok = bytes_equal_folded(v, SLICE_LIT("chunked"));
+    return ok ? CODEC_ACCEPTED : CODEC_REFUSED_HEADER_VALUE;
+}
+
+enum codec_refusal codec_http_check(const struct codec_http_event *e, bool chunked)
+{
+    if ((e->kind == CODEC_HTTP_REQUEST || e->kind == CODEC_HTTP_RESPONSE) && e->start.minor > 1)
+        return CODEC_REFUSED_VERSION;
     switch (e->kind) {
     case CODEC_HTTP_REQUEST:
-        return is_word(e->start.method) && is_word(e->start.target);
+        return is_token(e->start.method) && is_word(e->start.target) ? CODEC_ACCEPTED : CODEC_REFUSED_TEXT;
     case CODEC_HTTP_RESPONSE:
-        return is_text(e->start.reason) && e->start.status <= 999;
+        if (e->start.status > 999)
+            return CODEC_REFUSED_NUMBER;
+        return is_text(e->start.reason) ? CODEC_ACCEPTED : CODEC_REFUSED_TEXT;
     case CODEC_HTTP_HEADER:
     case CODEC_HTTP_TRAILER:
-        return is_word(e->header.name) && memchr(e->header.name.ptr, ':', e->header.name.len) == NULL &&
-               is_text(e->header.value);
-    case CODEC_HTTP_DATA:
-        return !chunked || e->data.len > 0; /* an empty chunk would be the last one */
-    default:
-        return true;
+        return check_header(&e->header, e->kind == CODEC_HTTP_HEADER);
+    case CODEC_HTTP_DATA: /* an empty chunk would be the last one */
+        return !chunked || e->data.len > 0 ? CODEC_ACCEPTED : CODEC_REFUSED_PAYLOAD_SIZE;
+    case CODEC_HTTP_END:
+    case CODEC_HTTP_LAST:
+    case CODEC_HTTP_DONE:
+        return CODEC_ACCEPTED;
     }
+    return CODEC_REFUSED_KIND;
 }
 
 size_t codec_http_encode(const struct codec_http_event *e, bool chunked, uint8_t *out, size_t cap)
 {
-    if (!can_encode(e, chunked))
+    if (codec_http_check(e, chunked) != CODEC_ACCEPTED)
         return 0;
     struct sink s = {NULL, 0};
     put_event(&s, e, chunked);

@@ -9,6 +9,13 @@ include(GNUInstallDirs)
 # such changes. Additions keep it. It does not follow the project's version.
 set(codec_soversion 1)
 
+file(STRINGS runtime/include/midge/version.h codec_version REGEX "^#define CODEC_VERSION_(MAJOR|MINOR|PATCH) ")
+list(TRANSFORM codec_version REPLACE ".* " "")
+list(JOIN codec_version . codec_version)
+if(NOT codec_version STREQUAL PROJECT_VERSION)
+    message(FATAL_ERROR "runtime/include/midge/version.h says ${codec_version}, but the project is ${PROJECT_VERSION}")
+endif()
+
 add_library(midge-codec-static STATIC $<TARGET_OBJECTS:midge-codec-objects>)
 set_target_properties(midge-codec-static PROPERTIES LINKER_LANGUAGE C OUTPUT_NAME midge-codec EXPORT_NAME codec-static
     ARCHIVE_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/lib)
@@ -33,7 +40,7 @@ foreach(target ${codec_libraries})
         $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
 endforeach()
 
-# ---- install, as the component "codec": library, headers, pkg-config, CMake package ----
+# ---- install, as the component "codec": library, headers, pkg-config, CMake package, manual, examples ----
 
 install(TARGETS ${codec_libraries} EXPORT midge-codec COMPONENT codec)
 install(DIRECTORY runtime/include/midge DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} COMPONENT codec)
@@ -47,3 +54,7 @@ write_basic_package_version_file(${PROJECT_BINARY_DIR}/lib/midge-codec-config-ve
 install(FILES cmake/midge-codec-config.cmake ${PROJECT_BINARY_DIR}/lib/midge-codec-config-version.cmake
     DESTINATION ${package_dir} COMPONENT codec)
 install(EXPORT midge-codec FILE midge-codec-targets.cmake NAMESPACE midge:: DESTINATION ${package_dir} COMPONENT codec)
+install(FILES docs/codec-library.md docs/codec-reference.md DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT codec OPTIONAL)
+if(EXISTS ${PROJECT_SOURCE_DIR}/examples)
+    install(DIRECTORY examples DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT codec PATTERN embed EXCLUDE)
+endif()

@@ -573,7 +573,13 @@ static bool has_more(struct reader *r)
 bool codec_json_read(const struct codec_json_table *table, void *into, slice text,
                      const struct codec_json_options *options, struct codec_json_error *error)
 {
+    static const struct codec_json_options defaults = {.borrow = true};
+    struct codec_json_error ignored;
     struct reader r;
+    if (options == NULL)
+        options = &defaults;
+    if (error == NULL)
+        error = &ignored;
     codec_json_init(&r.p, text);
     r.options = options;
     r.error = error;

@@ -252,15 +252,9 @@ static bool find_property(slice properties, uint8_t id, struct codec_mqtt_proper
     return false;
 }
 
-static bool has_wildcard(slice topic)
-{
-    return topic.len > 0 &&
-           (memchr(topic.ptr, '+', topic.len) != NULL || memchr(topic.ptr, '#', topic.len) != NULL);
-}
-
 /* What properties forbid one another, the rest of the packet, or one of the sides. */
-static enum codec_mqtt_error judge_properties(enum codec_mqtt_side side, enum codec_mqtt_type type,
-                                              slice properties, struct codec_mqtt_fault *fault)
+enum codec_mqtt_error codec_mqtt_properties_error(enum codec_mqtt_side side, enum codec_mqtt_type type,
+                                                  slice properties, struct codec_mqtt_fault *fault)
 {
     static const struct {
         enum codec_mqtt_side side;
@@ -273,7 +267,8 @@ static enum codec_mqtt_error judge_properties(enum codec_mqtt_side side, enum co
     };
     struct codec_mqtt_property p;
     fault->field = CODEC_MQTT_PROPERTIES;
-    if (find_property(properties, CODEC_MQTT_RESPONSE_TOPIC, &p) && has_wildcard(p.text)) {
+    if (find_property(properties, CODEC_MQTT_RESPONSE_TOPIC, &p) &&
+        codec_mqtt_topic_error(p.text) != CODEC_MQTT_OK) {
         fault->text = p.text;
         return CODEC_MQTT_WILDCARD_IN_TOPIC;
     }
@@ -318,7 +313,8 @@ static enum codec_mqtt_error judge_topic(const struct codec_mqtt_event *e, struc
 }
 
 /* What only the whole packet shows: a list that must not be empty, a topic that an alias may stand for. */
-static enum codec_mqtt_error judge_whole(const struct codec_mqtt_event *e, struct codec_mqtt_fault *fault)
+enum codec_mqtt_error codec_mqtt_packet_error(const struct codec_mqtt_event *e,
+                                              struct codec_mqtt_fault *fault)
 {
     switch (e->type) {
     case CODEC_MQTT_SUBSCRIBE:
@@ -342,12 +338,12 @@ static enum codec_rc read_body(struct codec_mqtt *ps, slice body, size_t head, s
     if (error == CODEC_MQTT_OK) {
         r.fault = (struct codec_mqtt_fault){.type = e->type};
         fill(e, &r);
-        error = judge_whole(e, &r.fault);
+        error = codec_mqtt_packet_error(e, &r.fault);
     }
     if (error == CODEC_MQTT_OK && e->version == 5) {
-        error = judge_properties(ps->side, e->type, r.properties, &r.fault);
+        error = codec_mqtt_properties_error(ps->side, e->type, r.properties, &r.fault);
         if (error == CODEC_MQTT_OK && e->type == CODEC_MQTT_CONNECT)
-            error = judge_properties(ps->side, e->type, e->connect.will_properties, &r.fault);
+            error = codec_mqtt_properties_error(ps->side, e->type, e->connect.will_properties, &r.fault);
     }
     return error == CODEC_MQTT_OK ? CODEC_EVENT : fail(ps, e, error, head + r.at, r.fault);
 }

@@ -1,75 +1,40 @@
 /* mqtt_encode.c: MQTT events as bytes; the inverse of mqtt.c. */
-#include "codec/bytes.h"
-#include "codec/mqtt_body.h"
-#include "codec/sink.h"
-
-static void put_u16(struct sink *s, uint16_t v)
-{
-    sink_byte(s, (uint8_t)(v >> 8));
-    sink_byte(s, (uint8_t)v);
-}
-
-static void put_counted(struct sink *s, slice text)
-{
-    put_u16(s, (uint16_t)text.len);
-    sink_put(s, text);
-}
-
-static void put_varint(struct sink *s, size_t v)
-{
-    for (; v > 0x7f; v >>= 7)
-        sink_byte(s, (uint8_t)(v | 0x80));
-    sink_byte(s, (uint8_t)v);
-}
+#include "codec/mqtt_encode.h"
+#include "codec/payload_rules.h"
 
 static void put_properties(struct sink *s, uint8_t version, slice properties)
 {
     if (version == 5) {
-        put_varint(s, properties.len);
+        mqtt_put_varint(s, properties.len);
         sink_put(s, properties);
     }
-}
-
-/* A field that is not empty counts even if the caller has forgotten its flag. */
-static bool has_will(const struct codec_mqtt_connect *c)
-{
-    return c->has_will || c->will_topic.len > 0;
-}
-
-static bool has_user(const struct codec_mqtt_connect *c)
-{
-    return c->has_user || c->user_name.len > 0;
-}
-
-static bool has_password(const struct codec_mqtt_connect *c)
-{
-    return c->has_password || c->password.len > 0;
 }
 
 /* Flags follow from what is there. */
 static uint8_t connect_flags(const struct codec_mqtt_connect *c)
 {
-    return (uint8_t)((c->clean_start ? 0x02 : 0) | (has_will(c) ? 0x04 : 0) | c->will_qos << 3 |
-                     (c->will_retain ? 0x20 : 0) | (has_password(c) ? 0x40 : 0) | (has_user(c) ? 0x80 : 0));
+    return (uint8_t)((c->clean_start ? 0x02 : 0) | (mqtt_has_will(c) ? 0x04 : 0) | c->will_qos << 3 |
+                     (c->will_retain ? 0x20 : 0) | (mqtt_has_password(c) ? 0x40 : 0) |
+                     (mqtt_has_user(c) ? 0x80 : 0));
 }
 
 static void put_connect(struct sink *s, const struct codec_mqtt_connect *c)
 {
-    put_counted(s, SLICE_LIT("MQTT"));
+    mqtt_put_counted(s, SLICE_LIT("MQTT"));
     sink_byte(s, c->level);
     sink_byte(s, connect_flags(c));
-    put_u16(s, c->keep_alive);
+    mqtt_put_u16(s, c->keep_alive);
     put_properties(s, c->level, c->properties);
-    put_counted(s, c->client_id);
-    if (has_will(c)) {
+    mqtt_put_counted(s, c->client_id);
+    if (mqtt_has_will(c)) {
         put_properties(s, c->level, c->will_properties);
-        put_counted(s, c->will_topic);
-        put_counted(s, c->will_payload);
+        mqtt_put_counted(s, c->will_topic);
+        mqtt_put_counted(s, c->will_payload);
     }
-    if (has_user(c))
-        put_counted(s, c->user_name);
-    if (has_password(c))
-        put_counted(s, c->password);
+    if (mqtt_has_user(c))
+        mqtt_put_counted(s, c->user_name);
+    if (mqtt_has_password(c))
+        mqtt_put_counted(s, c->password);
 }
 
 /* 5.0 lets a reason of 0 and empty properties be left out from behind. */
@@ -94,29 +59,30 @@ static void put_body(struct sink *s, const struct codec_mqtt_event *e)
         put_properties(s, e->version, e->connack.properties);
         break;
     case CODEC_MQTT_PUBLISH:
-        put_counted(s, e->publish.topic);
+        mqtt_put_counted(s, e->publish.topic);
         if (e->publish.qos > 0)
-            put_u16(s, e->publish.packet_id);
+            mqtt_put_u16(s, e->publish.packet_id);
         put_properties(s, e->version, e->publish.properties);
         break;
     case CODEC_MQTT_PUBACK:
     case CODEC_MQTT_PUBREC:
     case CODEC_MQTT_PUBREL:
     case CODEC_MQTT_PUBCOMP:
-        put_u16(s, e->ack.packet_id);
+        mqtt_put_u16(s, e->ack.packet_id);
         put_reason(s, e->version, e->ack.reason, e->ack.properties);
         break;
     case CODEC_MQTT_SUBSCRIBE:
     case CODEC_MQTT_UNSUBSCRIBE:
-        put_u16(s, e->filters.packet_id);
+        mqtt_put_u16(s, e->filters.packet_id);
         put_properties(s, e->version, e->filters.properties);
         sink_put(s, e->filters.filters);
         break;
     case CODEC_MQTT_SUBACK:
     case CODEC_MQTT_UNSUBACK:
-        put_u16(s, e->codes.packet_id);
+        mqtt_put_u16(s, e->codes.packet_id);
         put_properties(s, e->version, e->codes.properties);
-        sink_put(s, e->codes.codes);
+        if (e->type == CODEC_MQTT_SUBACK || e->version == 5)
+            sink_put(s, e->codes.codes);
         break;
     case CODEC_MQTT_DISCONNECT:
     case CODEC_MQTT_AUTH:
@@ -129,40 +95,29 @@ static void put_body(struct sink *s, const struct codec_mqtt_event *e)
 
 static uint8_t first_byte(const struct codec_mqtt_event *e)
 {
-    unsigned flags = 0;
     if (e->type == CODEC_MQTT_PUBLISH)
-        flags = (e->publish.dup ? 8u : 0u) | (unsigned)e->publish.qos << 1 | (e->publish.retain ? 1u : 0u);
-    else if (e->type == CODEC_MQTT_PUBREL || e->type == CODEC_MQTT_SUBSCRIBE ||
-             e->type == CODEC_MQTT_UNSUBSCRIBE)
-        flags = 2;
-    return (uint8_t)((unsigned)e->type << 4 | flags);
+        return mqtt_publish_byte(&e->publish);
+    bool flagged =
+        e->type == CODEC_MQTT_PUBREL || e->type == CODEC_MQTT_SUBSCRIBE || e->type == CODEC_MQTT_UNSUBSCRIBE;
+    return (uint8_t)((unsigned)e->type << 4 | (flagged ? 2 : 0));
 }
 
-/* What the bytes cannot say: counted fields have two bytes of length, a QoS two bits, versions are 4 and 5.
- * And what would be refused: a will's manner without the will, in 3.1.1 a password without a user, a copy of
- * what has no QoS. */
-static bool connect_fits(const struct codec_mqtt_connect *c)
+/* Returns the packet's remaining length, or more than the largest if it is too long. */
+static uint64_t remaining_length(const struct codec_mqtt_event *e)
 {
-    return (c->level == 4 || c->level == 5) && c->will_qos <= 2 &&
-           (has_will(c) || (c->will_qos == 0 && !c->will_retain && c->will_payload.len == 0 &&
-                            c->will_properties.len == 0)) &&
-           (c->level == 5 || has_user(c) || !has_password(c)) && c->client_id.len <= UINT16_MAX &&
-           c->will_topic.len <= UINT16_MAX && c->will_payload.len <= UINT16_MAX &&
-           c->user_name.len <= UINT16_MAX && c->password.len <= UINT16_MAX;
+    struct sink s = {NULL, 0};
+    put_body(&s, e);
+    return (uint64_t)s.len +
+           (e->type == CODEC_MQTT_PUBLISH ? payload_size(e->publish.payload, e->publish.size) : 0);
 }
 
-static bool fields_fit(const struct codec_mqtt_event *e)
+enum codec_refusal codec_mqtt_check(const struct codec_mqtt_event *e)
 {
-    const struct codec_mqtt_publish *p = &e->publish;
-    switch (e->type) {
-    case CODEC_MQTT_CONNECT:
-        return connect_fits(&e->connect);
-    case CODEC_MQTT_PUBLISH:
-        return p->qos <= 2 && (p->qos > 0 || !p->dup) && p->topic.len <= UINT16_MAX &&
-               (!p->payload_complete || p->payload.len == p->size);
-    default:
-        return e->type >= CODEC_MQTT_CONNECT && e->type <= CODEC_MQTT_AUTH;
-    }
+    if (e->type == CODEC_MQTT_PAYLOAD)
+        return CODEC_ACCEPTED;
+    enum codec_refusal why = codec_mqtt_check_fields(e);
+    return why == CODEC_ACCEPTED && remaining_length(e) > CODEC_MQTT_LENGTH_MAX ? CODEC_REFUSED_TOO_LONG
+                                                                                : why;
 }
 
 static size_t encode_payload(slice payload, uint8_t *out, size_t cap)
@@ -176,24 +131,20 @@ size_t codec_mqtt_encode(const struct codec_mqtt_event *e, uint8_t *out, size_t 
 {
     if (e->type == CODEC_MQTT_PAYLOAD)
         return encode_payload(e->payload, out, cap);
-    if (!fields_fit(e) || (e->type != CODEC_MQTT_CONNECT && e->version != 4 && e->version != 5))
+    if (codec_mqtt_check(e) != CODEC_ACCEPTED)
         return 0;
-    struct sink s = {NULL, 0};
-    put_body(&s, e);
-    uint64_t length = (uint64_t)s.len + (e->type == CODEC_MQTT_PUBLISH ? e->publish.size : 0);
-    if (length > CODEC_MQTT_LENGTH_MAX)
-        return 0;
-    bool payload = e->type == CODEC_MQTT_PUBLISH && e->publish.payload_complete;
-    size_t head = length < 128 ? 2 : length < 16384 ? 3 : length < 2097152 ? 4 : 5;
-    size_t total = head + s.len + (payload ? e->publish.payload.len : 0);
+    size_t length = (size_t)remaining_length(e);
+    size_t total = (length < 128 ? 2 : length < 16384 ? 3 : length < 2097152 ? 4 : 5) + length;
+    slice payload = e->type == CODEC_MQTT_PUBLISH ? e->publish.payload : SLICE_EMPTY;
+    if (e->type == CODEC_MQTT_PUBLISH && payload.len == 0) /* the caller sends the payload */
+        total -= e->publish.size;
     if (total > cap)
         return total;
-    s = (struct sink){out, 0};
+    struct sink s = {out, 0};
     sink_byte(&s, first_byte(e));
-    put_varint(&s, (size_t)length);
+    mqtt_put_varint(&s, length);
     put_body(&s, e);
-    if (payload)
-        sink_put(&s, e->publish.payload);
+    sink_put(&s, payload);
     return s.len;
 }
 
@@ -201,13 +152,13 @@ size_t codec_mqtt_filter_encode(const struct codec_mqtt_filter *f, bool with_opt
                                 size_t cap)
 {
     size_t n = 2 + f->filter.len + (with_options ? 1 : 0);
-    if (f->filter.len > UINT16_MAX)
+    if (codec_mqtt_filter_check(f, with_options) != CODEC_ACCEPTED)
         return 0;
     if (n > cap)
         return n;
     struct sink s = {out, 0};
-    put_counted(&s, f->filter);
+    mqtt_put_counted(&s, f->filter);
     if (with_options)
-        sink_byte(&s, f->options);
+        sink_byte(&s, mqtt_options_of(f));
     return n;
 }

@@ -1,8 +1,7 @@
 /* mqtt_property.c: where each property of MQTT 5.0 may stand, what its value may be (standard, table 2-4),
  * and its bytes. Their forms are in grammar/mqtt_property.rl. */
 #include "codec/bytes.h"
-#include "codec/mqtt_body.h"
-#include "codec/sink.h"
+#include "codec/mqtt_encode.h"
 #include "codec/utf8.h"
 
 enum range {
@@ -87,7 +86,7 @@ enum codec_mqtt_value codec_mqtt_property_value(uint8_t id)
     return rule_of(id)->value;
 }
 
-static enum codec_mqtt_error judge_text(slice text)
+enum codec_mqtt_error codec_mqtt_string_error(slice text)
 {
     if (!utf8_valid(text))
         return CODEC_MQTT_BAD_UTF8;
@@ -95,15 +94,24 @@ static enum codec_mqtt_error judge_text(slice text)
                                                                     : CODEC_MQTT_OK;
 }
 
+enum codec_mqtt_error codec_mqtt_topic_error(slice text)
+{
+    enum codec_mqtt_error error = codec_mqtt_string_error(text);
+    if (error != CODEC_MQTT_OK || text.len == 0)
+        return error;
+    bool wild = memchr(text.ptr, '+', text.len) != NULL || memchr(text.ptr, '#', text.len) != NULL;
+    return wild ? CODEC_MQTT_WILDCARD_IN_TOPIC : CODEC_MQTT_OK;
+}
+
 static enum codec_mqtt_error judge_value(const struct rule *rule, const struct codec_mqtt_property *q)
 {
     enum codec_mqtt_error error = CODEC_MQTT_OK;
-    switch (q->value) {
+    switch (rule->value) {
     case CODEC_MQTT_STRING:
-        return judge_text(q->text);
+        return codec_mqtt_string_error(q->text);
     case CODEC_MQTT_PAIR:
-        error = judge_text(q->text);
-        return error != CODEC_MQTT_OK ? error : judge_text(q->pair);
+        error = codec_mqtt_string_error(q->text);
+        return error != CODEC_MQTT_OK ? error : codec_mqtt_string_error(q->pair);
     case CODEC_MQTT_BINARY:
         return CODEC_MQTT_OK;
     default:
@@ -152,25 +160,11 @@ bool codec_mqtt_property_next(slice *properties, struct codec_mqtt_property *q)
     return n > 0;
 }
 
-static void put_counted(struct sink *s, slice text)
-{
-    sink_byte(s, (uint8_t)(text.len >> 8));
-    sink_byte(s, (uint8_t)text.len);
-    sink_put(s, text);
-}
-
 static void put_number(struct sink *s, uint32_t number, size_t width)
 {
     uint8_t bytes[4];
     bytes_put_be(bytes, number, width);
     sink_put(s, slice_make(bytes, width));
-}
-
-static void put_varint(struct sink *s, uint32_t number)
-{
-    for (; number > 0x7f; number >>= 7)
-        sink_byte(s, (uint8_t)(number | 0x80));
-    sink_byte(s, (uint8_t)number);
 }
 
 /* The form is that of the id, whatever q->value says. */
@@ -188,15 +182,15 @@ static void put_property(struct sink *s, enum codec_mqtt_value value, const stru
         put_number(s, q->number, 4);
         break;
     case CODEC_MQTT_VARINT:
-        put_varint(s, q->number);
+        mqtt_put_varint(s, q->number);
         break;
     case CODEC_MQTT_STRING:
     case CODEC_MQTT_BINARY:
-        put_counted(s, q->text);
+        mqtt_put_counted(s, q->text);
         break;
     case CODEC_MQTT_PAIR:
-        put_counted(s, q->text);
-        put_counted(s, q->pair);
+        mqtt_put_counted(s, q->text);
+        mqtt_put_counted(s, q->pair);
         break;
     }
 }
@@ -209,11 +203,21 @@ static bool number_fits(enum codec_mqtt_value value, uint32_t number)
                                         : true;
 }
 
+enum codec_refusal codec_mqtt_property_check(const struct codec_mqtt_property *q)
+{
+    const struct rule *rule = rule_of(q->id);
+    if (rule->where == 0 || !number_fits(rule->value, q->number))
+        return CODEC_REFUSED_PROPERTY;
+    if (q->text.len > UINT16_MAX || q->pair.len > UINT16_MAX)
+        return CODEC_REFUSED_TOO_LONG;
+    return codec_mqtt_refusal_of(q->id == CODEC_MQTT_RESPONSE_TOPIC ? codec_mqtt_topic_error(q->text)
+                                                                    : judge_value(rule, q));
+}
+
 size_t codec_mqtt_property_encode(const struct codec_mqtt_property *q, uint8_t *out, size_t cap)
 {
     const struct rule *rule = rule_of(q->id);
-    if (rule->where == 0 || q->text.len > UINT16_MAX || q->pair.len > UINT16_MAX ||
-        !number_fits(rule->value, q->number))
+    if (codec_mqtt_property_check(q) != CODEC_ACCEPTED)
         return 0;
     struct sink s = {NULL, 0};
     put_property(&s, rule->value, q);

@@ -70,5 +70,7 @@ const char *codec_mqtt_error_text(int kind)
         [CODEC_MQTT_PROPERTY_TWICE] = "a property is repeated",
         [CODEC_MQTT_PROPERTY_RANGE] = "the value of a property is out of range",
     };
+    if (kind == CODEC_READER_TOO_LARGE)
+        return "a packet is larger than the buffer";
     return kind >= 0 && (size_t)kind < sizeof(texts) / sizeof(texts[0]) ? texts[kind] : "unknown error";
 }

@@ -3,7 +3,7 @@
 #ifndef CODEC_FREESTANDING /* Addresses need inet_pton and inet_ntop. */
 #include <arpa/inet.h>
 #include <stdio.h>
-#include <midge/proxy.h>
+#include <midge/refusal.h>
 #include <codec/bytes.h>
 #include <codec/proxy_line.h>
 
@@ -183,8 +183,6 @@ static size_t encode_v1(const struct codec_proxy_event *e, uint8_t *out, size_t 
     char line[2 * CODEC_PROXY_V1_MAX], source[CODEC_PROXY_ADDRESS_TEXT], dest[CODEC_PROXY_ADDRESS_TEXT];
     int n;
     if (e->family == CODEC_PROXY_UNSPEC) {
-        if (e->extra.len > CODEC_PROXY_V1_MAX)
-            return 0;
         n = snprintf(line, sizeof(line), "PROXY UNKNOWN");
         if (e->extra.len > 0)
             memcpy(line + n, e->extra.ptr, e->extra.len);
@@ -200,8 +198,6 @@ static size_t encode_v1(const struct codec_proxy_event *e, uint8_t *out, size_t 
         n = snprintf(line, sizeof(line), "PROXY %s %s %s %u %u\r\n", names[e->family], source, dest,
                      e->source_port, e->dest_port);
     }
-    if (n > CODEC_PROXY_V1_MAX)
-        return 0;
     if ((size_t)n <= cap)
         memcpy(out, line, (size_t)n);
     return (size_t)n;
@@ -213,8 +209,6 @@ static size_t encode_v2(const struct codec_proxy_event *e, uint8_t *out, size_t 
                                         0x0a, 0x51, 0x55, 0x49, 0x54, 0x0a};
     size_t width = address_len(e->family);
     size_t fixed = width == 0 ? 0 : 2 * width + 4;
-    if (e->extra.len > CODEC_PROXY_V2_TAIL_MAX - fixed)
-        return 0;
     size_t total = CODEC_PROXY_V2_HEAD_LEN + fixed + e->extra.len;
     if (total > cap)
         return total;
@@ -234,18 +228,39 @@ static size_t encode_v2(const struct codec_proxy_event *e, uint8_t *out, size_t 
     return total;
 }
 
+/* The rest of an UNKNOWN line begins with white space, and has no line end of its own. */
+static enum codec_refusal check_unknown_line(slice extra)
+{
+    if (extra.len > CODEC_PROXY_V1_MAX - (sizeof("PROXY UNKNOWN\r\n") - 1))
+        return CODEC_REFUSED_TOO_LONG;
+    if (extra.len > 0 && extra.ptr[0] != ' ' && (extra.ptr[0] < '\t' || extra.ptr[0] > '\r'))
+        return CODEC_REFUSED_TEXT;
+    for (size_t i = 1; i < extra.len; i++) {
+        if (extra.ptr[i - 1] == '\r' && extra.ptr[i] == '\n')
+            return CODEC_REFUSED_TEXT;
+    }
+    return CODEC_ACCEPTED;
+}
+
+enum codec_refusal codec_proxy_check(const struct codec_proxy_event *e)
+{
+    if (e->version != CODEC_PROXY_V1 && e->version != CODEC_PROXY_V2)
+        return CODEC_REFUSED_VERSION;
+    if (e->family > CODEC_PROXY_IPV6)
+        return CODEC_REFUSED_KIND;
+    if (e->version == CODEC_PROXY_V1) /* a line with two addresses takes at most 104 bytes */
+        return e->family == CODEC_PROXY_UNSPEC ? check_unknown_line(e->extra) : CODEC_ACCEPTED;
+    if (e->local && e->family != CODEC_PROXY_UNSPEC)
+        return CODEC_REFUSED_FLAGS;
+    size_t fixed = e->family == CODEC_PROXY_UNSPEC ? 0 : 2 * address_len(e->family) + 4;
+    return e->extra.len > CODEC_PROXY_V2_TAIL_MAX - fixed ? CODEC_REFUSED_TOO_LONG : CODEC_ACCEPTED;
+}
+
 size_t codec_proxy_encode(const struct codec_proxy_event *e, uint8_t *out, size_t cap)
 {
-    if (e->family > CODEC_PROXY_IPV6)
+    if (codec_proxy_check(e) != CODEC_ACCEPTED)
         return 0;
-    switch (e->version) {
-    case CODEC_PROXY_V1:
-        return encode_v1(e, out, cap);
-    case CODEC_PROXY_V2:
-        return encode_v2(e, out, cap);
-    default:
-        return 0;
-    }
+    return e->version == CODEC_PROXY_V1 ? encode_v1(e, out, cap) : encode_v2(e, out, cap);
 }
 
 void codec_proxy_address(enum codec_proxy_family family, const uint8_t address[16],

@@ -215,6 +215,9 @@ bool codec_raft_append_decode(slice body, struct codec_raft_append *a, struct co
     struct codec_raft_event e;
     slice in = body;
     codec_raft_init(&ps, CODEC_RAFT_APPEND, body.len);
+    struct codec_error ignored;
+    if (error == NULL)
+        error = &ignored;
     uint64_t end = CODEC_RAFT_APPEND_HEAD_LEN;
     while (codec_raft_next(&ps, &in, &e) == CODEC_EVENT) {
         if (e.kind == CODEC_RAFT_APPEND) {

@@ -1,5 +1,5 @@
 /* raft_encode.c: RAFT events as bytes; the inverse of raft.c. */
-#include <midge/raft.h>
+#include <midge/refusal.h>
 #include <codec/bytes.h>
 #include <codec/raft_msg.h>
 
@@ -50,9 +50,37 @@ static uint8_t *put_entry(uint8_t *p, const struct codec_raft_entry *entry)
     return put_bytes(p, entry->data.ptr, entry->data.len);
 }
 
-static bool peers_fit(const struct codec_raft_peer_state *st)
+/* A value counts even if the caller has forgotten its flag. */
+static bool has_lterm(const struct codec_raft_append_end *end)
 {
-    return st->peers.len == (uint64_t)st->peer_count * CODEC_RAFT_ID_LEN;
+    return end->has_lterm || end->lterm != 0;
+}
+
+static bool has_extension(const struct codec_raft_peer_state *st)
+{
+    return st->has_extension || st->extension != 0;
+}
+
+/* Extra bytes must not look like the optional field before them. */
+enum codec_refusal codec_raft_check(const struct codec_raft_event *e)
+{
+    const struct codec_raft_peer_state *st = &e->peer_state;
+    uint64_t lterm;
+    switch (e->kind) {
+    case CODEC_RAFT_ENTRY:
+        return e->entry.data.len > CODEC_RAFT_ENTRY_DATA_MAX ? CODEC_REFUSED_TOO_LONG : CODEC_ACCEPTED;
+    case CODEC_RAFT_APPEND_END:
+        return has_lterm(&e->end) ||
+                       codec_raft_lterm_read(slice_ptr(e->end.extra), e->end.extra.len, &lterm) == 0
+                   ? CODEC_ACCEPTED
+                   : CODEC_REFUSED_TEXT;
+    case CODEC_RAFT_PEER_STATE:
+        if (st->peers.len != (uint64_t)st->peer_count * CODEC_RAFT_ID_LEN)
+            return CODEC_REFUSED_PAYLOAD_SIZE;
+        return has_extension(st) || st->extra.len < 2 ? CODEC_ACCEPTED : CODEC_REFUSED_TEXT;
+    default:
+        return e->kind > CODEC_RAFT_NONE && e->kind < CODEC_RAFT_ENTRY ? CODEC_ACCEPTED : CODEC_REFUSED_KIND;
+    }
 }
 
 static size_t event_len(const struct codec_raft_event *e)
@@ -65,9 +93,9 @@ static size_t event_len(const struct codec_raft_event *e)
     case CODEC_RAFT_APPEND:
         return CODEC_RAFT_APPEND_HEAD_LEN;
     case CODEC_RAFT_ENTRY:
-        return e->entry.data.len > CODEC_RAFT_ENTRY_DATA_MAX ? 0 : RAFT_ENTRY_HEAD_LEN + e->entry.data.len;
+        return RAFT_ENTRY_HEAD_LEN + e->entry.data.len;
     case CODEC_RAFT_APPEND_END:
-        return (e->end.has_lterm ? lterm_len(e->end.lterm) : 0) + e->end.extra.len;
+        return (has_lterm(&e->end) ? lterm_len(e->end.lterm) : 0) + e->end.extra.len;
     case CODEC_RAFT_APPEND_RESPONSE:
         return CODEC_RAFT_APPEND_RESPONSE_LEN;
     case CODEC_RAFT_PROPOSAL:
@@ -75,10 +103,8 @@ static size_t event_len(const struct codec_raft_event *e)
     case CODEC_RAFT_REMOVE_PEER:
         return CODEC_RAFT_ID_LEN;
     case CODEC_RAFT_PEER_STATE:
-        return !peers_fit(&e->peer_state)
-                   ? 0
-                   : RAFT_PEER_STATE_HEAD_LEN + e->peer_state.peers.len +
-                         (e->peer_state.has_extension ? 2 : 0) + e->peer_state.extra.len;
+        return RAFT_PEER_STATE_HEAD_LEN + e->peer_state.peers.len + (has_extension(&e->peer_state) ? 2 : 0) +
+               e->peer_state.extra.len;
     default:
         return 0;
     }
@@ -105,7 +131,7 @@ static void put_event(uint8_t *p, const struct codec_raft_event *e)
         put_entry(p, &e->entry);
         break;
     case CODEC_RAFT_APPEND_END:
-        if (e->end.has_lterm)
+        if (has_lterm(&e->end))
             p = put_lterm(p, e->end.lterm);
         put_bytes(p, e->end.extra.ptr, e->end.extra.len);
         break;
@@ -125,7 +151,7 @@ static void put_event(uint8_t *p, const struct codec_raft_event *e)
         p = put_num(p, e->peer_state.cluster_size, 4);
         p = put_num(p, e->peer_state.peer_count, 4);
         p = put_bytes(p, e->peer_state.peers.ptr, e->peer_state.peers.len);
-        if (e->peer_state.has_extension)
+        if (has_extension(&e->peer_state))
             p = put_num(p, e->peer_state.extension, 2);
         put_bytes(p, e->peer_state.extra.ptr, e->peer_state.extra.len);
         break;
@@ -136,7 +162,7 @@ static void put_event(uint8_t *p, const struct codec_raft_event *e)
 
 size_t codec_raft_encode(const struct codec_raft_event *e, uint8_t *out, size_t cap)
 {
-    size_t n = event_len(e);
+    size_t n = codec_raft_check(e) == CODEC_ACCEPTED ? event_len(e) : 0;
     if (n > 0 && n <= cap)
         put_event(out, e);
     return n;

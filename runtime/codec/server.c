@@ -32,7 +32,7 @@ const char *codec_server_error_text(enum codec_server_error kind)
     case CODEC_SERVER_HMSG_HDR_GT_TOTAL:
         return "the header size of an HMSG is larger than its total size";
     }
-    return "unknown error";
+    return (int)kind == CODEC_READER_TOO_LARGE ? "a message is larger than the buffer" : "unknown error";
 }
 
 static enum codec_rc fail(struct codec_server *p, enum codec_server_error kind, size_t at,

@@ -337,6 +337,9 @@ static enum codec_value_error build_msgpack(slice in, struct codec_arena *arena,
 enum codec_rc codec_value_read_msgpack(slice *in, size_t limit, struct codec_arena *arena,
                                        struct codec_value *value, size_t *need, enum codec_value_error *error)
 {
+    enum codec_value_error ignored;
+    if (error == NULL)
+        error = &ignored;
     *need = 0;
     size_t n = extent(*in, limit, need, error);
     if (n == 0)

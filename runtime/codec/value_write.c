@@ -153,9 +153,10 @@ bool codec_value_write_json(struct codec_out *out, const struct codec_value *val
 /* Writes a type byte and a big-endian number of `width` bytes. */
 static void pack_head(struct codec_out *out, unsigned type, uint64_t number, size_t width)
 {
-    uint8_t head[9] = {(uint8_t)type};
-    bytes_put_be(head + 1, number, width);
-    codec_out_put(out, slice_make(head, 1 + width));
+    uint8_t bytes[8];
+    bytes_put_be(bytes, number, sizeof(bytes));
+    codec_out_byte(out, (char)type);
+    codec_out_put(out, slice_from(slice_make(bytes, sizeof(bytes)), sizeof(bytes) - width));
 }
 
 /* Writes the shortest form of a family whose types count up from `type`, which has `width` bytes, and double

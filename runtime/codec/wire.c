@@ -1,7 +1,7 @@
 /* wire.c: one face for all protocols. */
 #include <midge/codec.h>
 #ifndef CODEC_FREESTANDING /* It needs the PROXY codec. */
-#include <midge/wire.h>
+#include <midge/refusal.h>
 #include <midge/gateway.h>
 #include <midge/leaf.h>
 #include <midge/route.h>
@@ -273,6 +273,34 @@ void codec_wire_learn(struct codec_wire *w, const struct codec_event *e)
 {
     if (w->protocol == CODEC_MQTT && e->protocol == CODEC_MQTT && e->mqtt.type == CODEC_MQTT_CONNECT)
         w->mqtt.version = e->mqtt.connect.level;
+}
+
+enum codec_refusal codec_event_check(const struct codec_event *e)
+{
+    switch (e->protocol) {
+    case CODEC_NATS:
+        return e->direction == CODEC_FROM_DIALER ? codec_client_check(&e->client)
+                                                 : codec_server_check(&e->server);
+    case CODEC_NATS_ROUTE:
+        return codec_fabric_check(CODEC_ROUTE, &e->fabric);
+    case CODEC_NATS_GATEWAY:
+        return codec_fabric_check(CODEC_GATEWAY, &e->fabric);
+    case CODEC_NATS_LEAF:
+        return codec_fabric_check(CODEC_LEAF, &e->fabric);
+    case CODEC_MQTT:
+        return codec_mqtt_check(&e->mqtt);
+    case CODEC_HTTP:
+        return codec_http_check(&e->http, false);
+    case CODEC_WS:
+        return codec_ws_check(&e->ws);
+    case CODEC_PROXY:
+        return codec_proxy_check(&e->proxy);
+    case CODEC_RAFT:
+        return codec_raft_check(&e->raft);
+    case CODEC_NO_PROTOCOL:
+        break;
+    }
+    return CODEC_REFUSED_KIND;
 }
 
 size_t codec_event_encode(const struct codec_event *e, uint8_t *out, size_t cap)

@@ -1,5 +1,5 @@
 /* ws.c: WebSocket frames; the layout of a head is grammar/ws.rl. */
-#include <midge/ws.h>
+#include <midge/refusal.h>
 #include <codec/bytes.h>
 #include <codec/ws_head.h>
 
@@ -160,11 +160,52 @@ bool codec_ws_close_code_valid(unsigned code)
 /* -------------------------------------------------------------------------------------------------- encoders
  */
 
+static enum codec_refusal check_head(const struct codec_ws_event *e)
+{
+    bool control = is_control(e->opcode);
+    if (!control && e->opcode > CODEC_WS_BINARY)
+        return CODEC_REFUSED_KIND;
+    if (e->length > (control ? CODEC_WS_CONTROL_MAX : INT64_MAX))
+        return CODEC_REFUSED_TOO_LONG;
+    if (e->rsv23 || (control && !e->fin) ||
+        (e->compressed && (control || e->opcode == CODEC_WS_CONTINUATION)))
+        return CODEC_REFUSED_FLAGS;
+    return e->opcode == CODEC_WS_OP_CLOSE && e->length == 1 ? CODEC_REFUSED_NUMBER : CODEC_ACCEPTED;
+}
+
+/* The code of a close frame is the start of its payload. The member `code` must agree, unless it is 0. */
+static bool has_valid_close_code(const struct codec_ws_event *e)
+{
+    static const uint8_t no_mask[4] = {0};
+    uint8_t bytes[2];
+    if (e->payload.len < 2)
+        return e->code == 0;
+    codec_ws_mask(bytes, e->payload.ptr, 2, e->masked ? e->mask : no_mask, 0);
+    uint16_t code = bytes_u16be(bytes);
+    return codec_ws_close_code_valid(code) && (e->code == 0 || e->code == code);
+}
+
+enum codec_refusal codec_ws_check(const struct codec_ws_event *e)
+{
+    if (e->kind == CODEC_WS_PAYLOAD)
+        return CODEC_ACCEPTED;
+    if (e->kind > CODEC_WS_CLOSE || (e->kind == CODEC_WS_PING && e->opcode != CODEC_WS_OP_PING) ||
+        (e->kind == CODEC_WS_PONG && e->opcode != CODEC_WS_OP_PONG) ||
+        (e->kind == CODEC_WS_CLOSE && e->opcode != CODEC_WS_OP_CLOSE))
+        return CODEC_REFUSED_KIND;
+    enum codec_refusal why = check_head(e);
+    if (why != CODEC_ACCEPTED)
+        return why;
+    if (is_control(e->opcode) ? e->payload.len != e->length : e->payload.len > e->length)
+        return CODEC_REFUSED_PAYLOAD_SIZE;
+    return e->opcode != CODEC_WS_OP_CLOSE || has_valid_close_code(e) ? CODEC_ACCEPTED : CODEC_REFUSED_NUMBER;
+}
+
 size_t codec_ws_encode_head(const struct codec_ws_event *e, uint8_t *out, size_t cap)
 {
     size_t ext = e->length <= 125 ? 0 : e->length <= UINT16_MAX ? 2 : 8;
     size_t n = 2 + ext + (e->masked ? 4 : 0);
-    if (e->length > INT64_MAX || (is_control(e->opcode) && e->length > CODEC_WS_CONTROL_MAX))
+    if (check_head(e) != CODEC_ACCEPTED)
         return 0;
     if (n > cap)
         return n;
@@ -178,12 +219,9 @@ size_t codec_ws_encode_head(const struct codec_ws_event *e, uint8_t *out, size_t
 
 size_t codec_ws_encode(const struct codec_ws_event *e, uint8_t *out, size_t cap)
 {
-    size_t head = 0;
-    if (e->kind != CODEC_WS_PAYLOAD) {
-        head = codec_ws_encode_head(e, NULL, 0);
-        if (head == 0 || e->payload.len > e->length)
-            return 0;
-    }
+    if (codec_ws_check(e) != CODEC_ACCEPTED)
+        return 0;
+    size_t head = e->kind == CODEC_WS_PAYLOAD ? 0 : codec_ws_encode_head(e, NULL, 0);
     size_t n = head + e->payload.len;
     if (n > cap || n == 0)
         return n;
@@ -199,6 +237,8 @@ size_t codec_ws_encode_close(unsigned code, slice text, const uint8_t mask[4], u
 {
     uint8_t payload[CODEC_WS_CONTROL_MAX];
     size_t n = 0;
+    if (code > UINT16_MAX)
+        return 0;
     if (code != 0) {
         bool cut = text.len > CODEC_WS_CONTROL_MAX - 2;
         text = slice_first(text, cut ? CODEC_WS_CONTROL_MAX - 5 : CODEC_WS_CONTROL_MAX - 2);

@@ -33,7 +33,7 @@ static uint32_t enter(struct delivery *d, struct origin *from, struct account *t
     struct codec_out hdr = {.grow = delivery_text_grow};
     struct message there = *m;
     uint32_t n = 0;
-    codec_headers_set(&hdr, m->hdr, SLICE_LIT(MSG_TRACE_DEST), p->dest);
+    codec_headers_set_unchecked(&hdr, m->hdr, SLICE_LIT(MSG_TRACE_DEST), p->dest);
     there.hdr = codec_out_slice(&hdr);
     there.body = NULL; /* it has the headers as they were */
     if (codec_out_ok(&hdr))

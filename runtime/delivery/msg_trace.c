@@ -133,7 +133,7 @@ static bool send_hop(struct delivery *d, struct origin *from, struct account *a,
     struct codec_out hdr = {.grow = delivery_text_grow};
     struct message m = *whole;
     struct message_sizes sizes;
-    codec_headers_set(&hdr, whole->hdr, SLICE_LIT(MSG_TRACE_HOP), hop);
+    codec_headers_set_unchecked(&hdr, whole->hdr, SLICE_LIT(MSG_TRACE_HOP), hop);
     m.hdr = codec_out_slice(&hdr);
     m.body = NULL; /* it has the headers as they were */
     message_sizes(&m, &sizes);

@@ -20,7 +20,7 @@ static bool silence(struct traced *t, struct message *m)
     t->on = true;
     t->tells = false;
     t->hdr = (struct codec_out){.grow = delivery_text_grow};
-    codec_headers_set(&t->hdr, m->hdr, SLICE_LIT(MSG_TRACE_DEST), SLICE_LIT(MSG_TRACE_DISABLED));
+    codec_headers_set_unchecked(&t->hdr, m->hdr, SLICE_LIT(MSG_TRACE_DEST), SLICE_LIT(MSG_TRACE_DISABLED));
     m->hdr = codec_out_slice(&t->hdr);
     m->body = NULL; /* it has the headers as they were */
     message_sizes(m, &t->sizes);

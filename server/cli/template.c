@@ -80,7 +80,7 @@ slice given_headers(void)
         if (strchr(text, ':') == NULL || name.len == 0 || strpbrk(text, "\r\n") != NULL ||
             strpbrk(cli_str(name), " \t") != NULL)
             cli_fail(CLI_USAGE, "--header takes NAME:VALUE on one line, not \"%s\"", text);
-        codec_headers_field(&out, name, cli_split(&value, '\n'));
+        codec_headers_field_unchecked(&out, name, cli_split(&value, '\n'));
     }
     codec_headers_end(&out);
     return codec_out_slice(&out);

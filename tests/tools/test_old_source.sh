@@ -15,8 +15,11 @@ check 'without the server' test ! -e "$work/usr/bin"
 export PKG_CONFIG_PATH=$work/usr/lib/pkgconfig LD_LIBRARY_PATH=$work/usr/lib
 read -ra flags < <(pkg-config --cflags --libs midge-codec cunit)
 
-# These tests of 0498dfd expect results that 315967e has corrected, so no library can pass both versions of them.
+# These tests expect results that a later release has corrected, so no library can pass both versions of them.
 declare -A corrected=(
+    [test_codec_client.c]=test_encode_refuses # a number wins over its text, and an empty reply is none
+    [test_codec_encode.c]='test_refused test_nothing_is_dropped' # the same between servers, where has_reply is ignored
+    [test_codec_headers.c]='test_parser_refuses test_rewriting' # "My Key" is a name; a header is not set in a broken block
     [0498dfd/test_codec_http.c]=test_refused # an empty line before a request is now passed over
     [0498dfd/test_codec_json.c]=test_streams # every value of a stream is now read, as in Go
 )
@@ -44,7 +47,7 @@ for release in "${releases[@]}"; do
         digest=$(cksum <"$source")
         # A test that includes a private header is no user's program.
         if [ -z "${seen[$digest]:-}" ] && ! grep -q '#include "\(codec\|base\)/' "$source"; then
-            read -ra expected <<<"${corrected[$release/${source##*/}]:-}"
+            read -ra expected <<<"${corrected[$release/${source##*/}]:-${corrected[${source##*/}]:-}}"
             check "$release: $source" passes "$source" "${expected[@]}"
         fi
         seen[$digest]=1

@@ -93,7 +93,8 @@ bool leaf_rename_requestor(struct leaf *f, struct message *m, struct codec_out *
     if (write_info(n, &info, &json)) {
         struct codec_out rest = {.grow = delivery_text_grow};
         codec_headers_strip(&rest, m->hdr, SLICE_LIT(CLIENT_INFO_HEADER));
-        codec_headers_set(hdr, codec_out_slice(&rest), SLICE_LIT(CLIENT_INFO_HEADER), codec_out_slice(&json));
+        codec_headers_set_unchecked(hdr, codec_out_slice(&rest), SLICE_LIT(CLIENT_INFO_HEADER),
+                                    codec_out_slice(&json));
         if (codec_out_ok(&rest) && codec_out_ok(hdr)) {
             m->hdr = codec_out_slice(hdr);
             m->body = NULL; /* it has the old one */

@@ -1,6 +1,6 @@
 /* ack.h: the small texts of JetStream: acknowledgements, the reply subjects that ask for them, pull requests.
  *
- * Facts: docs/spec/jetstream-api.md, sections 14 and 16. Slices point into what was read. Pure functions;
+ * Slices point into what was read. Pure functions;
  * nothing is allocated. */
 #ifndef MIDGE_ACK_H
 #define MIDGE_ACK_H
@@ -34,7 +34,8 @@ CODEC_API struct codec_ack codec_ack_read(codec_slice payload);
  * warns). An empty rest is a delay of 0. */
 CODEC_API bool codec_ack_delay(codec_slice rest, int64_t *ns);
 
-/* The payload of an acknowledgement; with a rest a blank comes between. UNKNOWN: the rest alone. */
+/* The payload of an acknowledgement; with a rest a blank comes between. UNKNOWN: the rest alone.
+ * Returns 0 if codec_ack_check refuses it. */
 CODEC_API size_t codec_ack_encode(const struct codec_ack *ack, uint8_t *out, size_t cap);
 
 /* ------------------------------------------------------------------------------------------- ack subjects */
@@ -58,6 +59,8 @@ struct codec_ack_reply {
  * none or does not fit 63 bits. */
 CODEC_API bool codec_ack_reply_read(codec_slice subject, struct codec_ack_reply *reply);
 
+/* Writes the subject, with domain and account_hash only for v2. Returns 0 if codec_ack_reply_check refuses
+ * it. */
 CODEC_API size_t codec_ack_reply_encode(const struct codec_ack_reply *reply, uint8_t *out, size_t cap);
 
 /* Between servers a delivery whose subject was changed for its client travels with the reply

@@ -3,11 +3,13 @@
  * Two parsers. struct codec_client reads what a client sends to a server (CONNECT, PUB, SUB ...), struct
  * codec_server reads what a server sends to a client (INFO, MSG ...); the second half of this file. Rules of
  * the pull interface (what CODEC_EVENT, CODEC_MORE and CODEC_ERROR mean) are in codec.h. Facts: the protocol
- * as nats-server 2.15.1 accepts it (docs/spec/client-protocol.md, sections 4 to 9).
+ * as nats-server 2.15.1 accepts it.
+ *
+ * Most programs need only the events of this file, with reader.h and writer.h. The parser alone is used so:
  *
  *     struct codec_client parser;
  *     codec_client_init(&parser);
- *     slice in = bytes read so far;
+ *     codec_slice in = bytes read so far;
  *     while ((rc = codec_client_next(&parser, &in, &event)) == CODEC_EVENT)
  *         switch (event.kind) ...
  *     rc is CODEC_MORE: keep the bytes that `in` shows now, read more behind them, go on.
@@ -70,12 +72,11 @@ enum codec_client_error {
 struct codec_client_pub {
     codec_slice line; /* the whole argument text, as a trace or an error line shows it */
     codec_slice subject;
-    codec_slice reply; /* empty when has_reply is false */
-    codec_slice
-        size_text; /* the digits as written: a MSG made of this must repeat them. HPUB: of the total size */
-    codec_slice hdr_text; /* the digits of the header size, empty for PUB */
-    uint32_t size;        /* bytes of header and body together, without CRLF */
-    uint32_t hdr_size;    /* bytes of the header block, 0 for PUB; not more than size */
+    codec_slice reply;     /* empty when has_reply is false */
+    codec_slice size_text; /* the digits of `size` as written */
+    codec_slice hdr_text;  /* the digits of the header size, empty for PUB */
+    uint32_t size;         /* bytes of header and body together, without CRLF */
+    uint32_t hdr_size;     /* bytes of the header block, 0 for PUB; not more than size */
     bool has_reply;
     bool payload_complete; /* payload is all there and its CRLF was checked */
     codec_slice payload;   /* header block and body, `size` bytes; empty when not complete */
@@ -139,33 +140,30 @@ CODEC_API enum codec_rc codec_client_next(struct codec_client *p, codec_slice *i
                                           struct codec_client_event *event);
 
 /* Bytes of the payload that the caller may still take (0 outside a payload). */
-static inline size_t codec_client_payload_left(const struct codec_client *p)
-{
-    return p->phase == CODEC_IN_PAYLOAD ? p->left : 0;
-}
+CODEC_INLINE size_t codec_client_payload_left(const struct codec_client *p);
 
 /* The caller took n bytes of the payload, from the front of *in or past the parser; at most payload_left. */
 CODEC_API void codec_client_payload_taken(struct codec_client *p, size_t n);
 
 /* The caller has consumed n bytes of whole messages with a copy of this parser, which is at a verb. */
-static inline void codec_client_messages_taken(struct codec_client *p, size_t n)
-{
-    p->line.offset += n;
-}
+CODEC_INLINE void codec_client_messages_taken(struct codec_client *p, size_t n);
 
 /* True when the next byte is the first of a verb. (A server that waits for CONNECT looks at that byte.) */
-static inline bool codec_client_at_verb(const struct codec_client *p)
-{
-    return p->phase == CODEC_IN_LINE && p->line.pos == 0 && p->line.verb == 0;
-}
+CODEC_INLINE bool codec_client_at_verb(const struct codec_client *p);
 
-/* The bytes of the event as a client sends it: how many there are; when that is more than cap nothing is
- * written. 0: it cannot be written (a name that is empty or holds a blank or a line end, a text that would
- * not be read back). What the parser made of bytes can always be written, and is read back as the same event.
- * A PUB or HPUB whose payload is not complete is its line alone; the PAYLOAD that follows is the payload and
- * CRLF. Numbers are written as size_text and hdr_text have them, or as digits when those are empty.
- * A reply that is not empty and a max that is not 0 are written even if has_reply or has_max is false. A PUB
- * with a hdr_size cannot be written: that is an HPUB. */
+/* Returns the number of bytes of the event as a client sends it, and writes them unless that is more than
+ * cap. Returns 0 if codec_client_check (refusal.h) refuses the event. Every event of the parser can be
+ * written.
+ *
+ * These rules let a program build an event, or edit a parsed one:
+ *
+ *  - A payload that is not empty is always written. `size` must be its length, or 0, which stands for that.
+ *  - With an empty payload and without payload_complete, only the line is written. The caller then sends
+ *    `size` bytes and a PAYLOAD event, which is any remaining bytes and CRLF.
+ *  - A message has a reply exactly if `reply` is not empty; has_reply is ignored.
+ *  - An UNSUB has a maximum if has_max is set or `max` is not 0.
+ *  - Numbers win over their texts. size_text, hdr_text and max_text are written only if they say the same.
+ *  - A PUB has no hdr_size: make it an HPUB. `line` is ignored, except in the odd HMSG. */
 CODEC_API size_t codec_client_encode(const struct codec_client_event *event, uint8_t *out, size_t cap);
 
 /* ------------------------------------------------------------------------------ server to client */
@@ -233,22 +231,54 @@ CODEC_API enum codec_rc codec_server_next(struct codec_server *p, codec_slice *i
                                           struct codec_server_event *event);
 
 /* As for codec_client. */
-static inline size_t codec_server_payload_left(const struct codec_server *p)
-{
-    return p->phase == CODEC_IN_PAYLOAD ? p->left : 0;
-}
+CODEC_INLINE size_t codec_server_payload_left(const struct codec_server *p);
 CODEC_API void codec_server_payload_taken(struct codec_server *p, size_t n);
 
 CODEC_API const char *codec_server_error_text(enum codec_server_error kind);
 
-/* As codec_client_encode. -ERR is written with its text between single quotes. */
+/* As codec_client_encode, with codec_server_check. -ERR is written with its text between single quotes. */
 CODEC_API size_t codec_server_encode(const struct codec_server_event *event, uint8_t *out, size_t cap);
 
-/* The line of a MSG or (with hdr_text) HMSG alone, nothing checked: for servers that have parsed its parts.
- */
+/* Unchecked: trusts its caller, and writes size_text and hdr_text as they are. Writes only the line of a MSG,
+ * or of an HMSG if there is a header size. It is for servers that have parsed the line's parts. */
 CODEC_API size_t codec_server_msg_line(const struct codec_server_msg *msg, uint8_t *out, size_t cap);
 
+#ifndef CODEC_DECLARATIONS_ONLY
+
+CODEC_INLINE size_t codec_client_payload_left(const struct codec_client *p)
+{
+    return p->phase == CODEC_IN_PAYLOAD ? p->left : 0;
+}
+
+CODEC_INLINE void codec_client_messages_taken(struct codec_client *p, size_t n)
+{
+    p->line.offset += n;
+}
+
+CODEC_INLINE bool codec_client_at_verb(const struct codec_client *p)
+{
+    return p->phase == CODEC_IN_LINE && p->line.pos == 0 && p->line.verb == 0;
+}
+
+CODEC_INLINE size_t codec_server_payload_left(const struct codec_server *p)
+{
+    return p->phase == CODEC_IN_PAYLOAD ? p->left : 0;
+}
+
+#endif
+
 #ifdef __cplusplus
+}
+
+/* C++ does not convert the `int` of an error to an enum by itself. */
+static inline const char *codec_client_error_text(int kind)
+{
+    return codec_client_error_text(static_cast<enum codec_client_error>(kind));
+}
+
+static inline const char *codec_server_error_text(int kind)
+{
+    return codec_server_error_text(static_cast<enum codec_server_error>(kind));
 }
 #endif
 

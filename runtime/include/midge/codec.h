@@ -3,7 +3,7 @@
  * Every protocol has a header of its own (client.h, route.h, mqtt.h, ...) with a parser struct, a tagged
  * union of events and a function
  *
- *     enum codec_rc codec_X_next(struct codec_X *parser, slice *in, struct codec_X_event *event);
+ *     enum codec_rc codec_X_next(struct codec_X *parser, codec_slice *in, struct codec_X_event *event);
  *
  * that pulls the next event out of the bytes in *in. The rules are the same for all:
  *
@@ -19,22 +19,20 @@
  * nothing is global, no function recurses. One parser belongs to one thread at a time. A control line and its
  * payload are separate events; when the payload has arrived in full they come together.
  *
- * Encoders stand beside the parsers: codec_X_encode(event, out, cap) returns the number of bytes that the
- * event takes; when that is more than cap nothing is written. Encode and parse are inverse. */
+ * reader.h does the buffering for you, and yields whole messages.
+ *
+ * codec_X_encode(event, out, cap) returns the number of bytes that the event takes, and writes them unless
+ * that is more than cap. A parser whose limits allow the event reads those bytes back as the same event;
+ * each encoder names the members that it ignores. An encoder returns 0 for any other event, and
+ * codec_X_check (refusal.h) says why. writer.h appends whole messages to a buffer with one call. */
 #ifndef MIDGE_CODEC_H
 #define MIDGE_CODEC_H
 
 #include <midge/slice.h>
+#include <midge/version.h>
 
 #ifdef __cplusplus
 extern "C" {
-#endif
-
-/* What the library exports: these functions and tables, and nothing else. */
-#if defined(__GNUC__)
-#define CODEC_API __attribute__((visibility("default")))
-#else
-#define CODEC_API
 #endif
 
 enum codec_rc {
@@ -50,6 +48,9 @@ struct codec_error {
     int kind;
     uint64_t offset;
 };
+
+/* The error kind with which a reader (reader.h) refuses a message that is larger than its buffer. */
+#define CODEC_READER_TOO_LARGE 255
 
 #ifdef __cplusplus
 }

@@ -1,7 +1,7 @@
 /* connect.h: the JSON of a CONNECT line, as clients, routes and gateways, and leaf nodes send it.
  *
- * docs/spec/client-protocol.md 3.2 and 3.3, fabric.md 3.4, 4.2 and 5.3. Members stand in the order in which
- * they are written.
+ * Members stand in the order in which they are written. Every `error` may be NULL. To change one member of a
+ * CONNECT and keep those that these structs lack, use codec_write_json_member (writer.h).
  *
  * A client may send CONNECT more than once; a later one changes only the members that it names. So read over
  * the options that the connection has: codec_connect_read keeps what the text does not mention. Strings of
@@ -16,7 +16,7 @@
 extern "C" {
 #endif
 
-/* What a client wants. Sections 3.2 of the specification says what each member means. */
+/* What a client wants. The members have the names of the JSON keys. */
 struct codec_connect {
     bool echo;     /* false: no own messages */
     bool verbose;  /* +OK after verbs */

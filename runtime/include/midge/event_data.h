@@ -7,7 +7,7 @@
  *     {"event":"PUBLISH","offset":0,"topic":"a/b","qos":1,"packet_id":7,"size":2,"payload":"hi"}
  *
  * `event` is the verb as on the wire, `offset` where it began. Members that are empty, false or 0 by default
- * are left out. docs/codec-library.md lists the keys of each event. An incomplete payload is left out too:
+ * are left out. codec-library.md lists the keys of each event. An incomplete payload is left out too:
  * `size` tells.
  *
  * Headers are an object of lists, with `status` and `description` beside it; a header block that this would

@@ -12,8 +12,7 @@
  *
  * The account is missing on a route that carries one account alone (`accountless`). Behind the subject all
  * are alike: `queue weight` for interest; for messages nothing, a reply, `| q1 q2 ...` or `+ reply q1 q2
- * ...`, and the sizes. Facts: docs/spec/fabric.md, sections 1.1, 3.10, 3.12, 4.9, 5.5; what is accepted was
- * compared with nats-server 2.15.1 line by line.
+ * ...`, and the sizes. The parsers accept what nats-server 2.15.1 accepts.
  *
  * Payloads come as client.h says: with their line when they are there, else later as CODEC_FABRIC_PAYLOAD, or
  * the caller takes them (codec_fabric_payload_left, codec_fabric_payload_taken). Rules of the pull interface:
@@ -159,41 +158,29 @@ CODEC_API enum codec_rc codec_fabric_next(struct codec_fabric *p, codec_slice *i
                                           struct codec_fabric_event *event);
 
 /* Bytes of the payload that the caller may still take (0 outside a payload). */
-static inline size_t codec_fabric_payload_left(const struct codec_fabric *p)
-{
-    return p->phase == CODEC_IN_PAYLOAD ? p->left : 0;
-}
+CODEC_INLINE size_t codec_fabric_payload_left(const struct codec_fabric *p);
 
 /* The caller took n bytes of the payload, from the front of *in or past the parser; at most payload_left. */
 CODEC_API void codec_fabric_payload_taken(struct codec_fabric *p, size_t n);
 
 /* The caller has consumed n bytes of whole messages with a copy of this parser, which is at a verb. */
-static inline void codec_fabric_messages_taken(struct codec_fabric *p, size_t n)
-{
-    p->line.offset += n;
-}
+CODEC_INLINE void codec_fabric_messages_taken(struct codec_fabric *p, size_t n);
 
 /* True when the next byte is the first of a verb. (An acceptor waits for CONNECT and looks at that byte.) */
-static inline bool codec_fabric_at_verb(const struct codec_fabric *p)
-{
-    return p->phase == CODEC_IN_LINE && p->line.pos == 0 && p->line.verb == 0;
-}
+CODEC_INLINE bool codec_fabric_at_verb(const struct codec_fabric *p);
 
 /* Takes the first name off a queue list; false at its end. */
 CODEC_API bool codec_fabric_queue_next(codec_slice *queues, codec_slice *queue);
 
 /* No line of such a message is longer, without its payload. */
-static inline size_t codec_fabric_msg_room(const struct codec_fabric_msg *m)
-{
-    return 64 + m->origin.len + m->account.len + m->subject.len + m->reply.len + m->queues.len;
-}
+CODEC_INLINE size_t codec_fabric_msg_room(const struct codec_fabric_msg *m);
 
-/* The bytes of an event in the dialect, written when they are at most cap. 0: it cannot be written (a verb
- * that the dialect does not know, a name that is empty or holds a blank, a text with a line end). The line is
- * made anew from the event's parts (max_control_line, size_text, hdr_text, weight_text and line are not
- * looked at), then, if payload_complete, the payload and its CRLF; PAYLOAD is the payload and its CRLF. INFO
- * gets no blank before its CRLF: add it to the text where a route or leaf node wants one. A verb that the
- * dialect does not know: 0. */
+/* Returns the number of bytes of the event in the dialect, and writes them unless that is more than cap.
+ * Returns 0 if codec_fabric_check (refusal.h) refuses the event. Payloads follow the rules of
+ * codec_client_encode. The encoder ignores line, size_text, hdr_text, weight_text, has_reply and queue_count,
+ * and the weight unless a queue gains interest. On a route, the caller gives an account exactly if the peer
+ * expects one. INFO gets no blank before its CRLF: add it to the text where a route or leaf node wants one.
+ */
 CODEC_API size_t codec_fabric_encode(enum codec_fabric_dialect dialect,
                                      const struct codec_fabric_event *event, uint8_t *out, size_t cap);
 
@@ -202,6 +189,30 @@ CODEC_API const char *codec_fabric_verb_name(enum codec_fabric_verb verb);
 
 /* A sentence for people, static. */
 CODEC_API const char *codec_fabric_error_text(int kind);
+
+#ifndef CODEC_DECLARATIONS_ONLY
+
+CODEC_INLINE size_t codec_fabric_payload_left(const struct codec_fabric *p)
+{
+    return p->phase == CODEC_IN_PAYLOAD ? p->left : 0;
+}
+
+CODEC_INLINE void codec_fabric_messages_taken(struct codec_fabric *p, size_t n)
+{
+    p->line.offset += n;
+}
+
+CODEC_INLINE bool codec_fabric_at_verb(const struct codec_fabric *p)
+{
+    return p->phase == CODEC_IN_LINE && p->line.pos == 0 && p->line.verb == 0;
+}
+
+CODEC_INLINE size_t codec_fabric_msg_room(const struct codec_fabric_msg *m)
+{
+    return 64 + m->origin.len + m->account.len + m->subject.len + m->reply.len + m->queues.len;
+}
+
+#endif
 
 #ifdef __cplusplus
 }

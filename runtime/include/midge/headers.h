@@ -4,10 +4,9 @@
  *     name: value CR LF                         any number of these
  *     CR LF
  *
- * Three ways to look at one. The parser (codec_headers_next) takes it apart strictly, for clients and tools.
+ * Three ways to look at one. The parser (codec_headers_next) checks it line by line, for clients and tools.
  * The lookup (codec_headers_get) finds one header in any bytes just as nats-server does, which validates
- * nothing (docs/spec/client-protocol.md 7.1). The writers build a block, or rewrite one as the server does
- * (7.3). */
+ * nothing. The writers build a block, or rewrite one. */
 #ifndef MIDGE_HEADERS_H
 #define MIDGE_HEADERS_H
 
@@ -29,7 +28,7 @@ enum codec_headers_error {
     CODEC_HEADERS_NO_ERROR,
     CODEC_HEADERS_VERSION, /* the block does not begin with NATS/1.0 */
     CODEC_HEADERS_CODE,    /* the status is not three digits */
-    CODEC_HEADERS_NAME,    /* a name is empty or has a byte that is not visible ASCII */
+    CODEC_HEADERS_NAME,    /* a name is empty, begins with a blank or has a control byte */
     CODEC_HEADERS_EOL,     /* CR without LF, or LF without CR */
 };
 
@@ -70,8 +69,20 @@ CODEC_API bool codec_headers_get(codec_slice block, codec_slice name, codec_slic
 
 /* --------------------------------------------------------------------------------------- writers */
 
+/* Returns whether a header can have this name: it is not empty, has no colon and no control byte, and does
+ * not begin with a space. */
+CODEC_API bool codec_headers_name_is_valid(codec_slice name);
+
+/* Returns whether a header can have this value: it has no CR or LF, and no space or tab at either end, which
+ * a reader would drop. It may be empty. */
+CODEC_API bool codec_headers_value_is_valid(codec_slice value);
+
+/* Returns whether the bytes are exactly one block that the parser accepts. */
+CODEC_API bool codec_headers_block_is_valid(codec_slice block);
+
 /* The pieces of a block: begin, any number of fields, end. A status of 0 is left out, and so is its
- * description. The caller sees to it that names and texts hold no CR, LF or colon that would end them. */
+ * description. An invalid name, value or description, or a status above 999, fails the output: out->len
+ * becomes SIZE_MAX, so codec_out_ok is false. */
 CODEC_API void codec_headers_begin(struct codec_out *out, unsigned status, codec_slice description);
 CODEC_API void codec_headers_field(struct codec_out *out, codec_slice name, codec_slice value);
 CODEC_API void codec_headers_end(struct codec_out *out);
@@ -83,12 +94,27 @@ CODEC_API void codec_headers_remove(struct codec_out *out, codec_slice block, co
 /* The block without any header of that name. */
 CODEC_API void codec_headers_strip(struct codec_out *out, codec_slice block, codec_slice name);
 
-/* The block with that header set: the first one of that name is removed and the new one stands last. A block
- * that is empty, or would be, begins anew. */
+/* The block with that header set: every header of that name is removed, and the new one stands last. An empty
+ * block stands for one without headers. An invalid name, value or block fails the output, because another
+ * reader might find the sender's value in such a block. */
 CODEC_API void codec_headers_set(struct codec_out *out, codec_slice block, codec_slice name,
                                  codec_slice value);
 
+/* Unchecked: trusts its caller. As codec_headers_field, but a line break in the value adds headers. */
+CODEC_API void codec_headers_field_unchecked(struct codec_out *out, codec_slice name, codec_slice value);
+
+/* Unchecked: trusts its caller. Rewrites any bytes as nats-server does, which removes only the first header
+ * of that name. */
+CODEC_API void codec_headers_set_unchecked(struct codec_out *out, codec_slice block, codec_slice name,
+                                           codec_slice value);
+
 #ifdef __cplusplus
+}
+
+/* C++ does not convert the `int` of an error to an enum by itself. */
+static inline const char *codec_headers_error_text(int kind)
+{
+    return codec_headers_error_text(static_cast<enum codec_headers_error>(kind));
 }
 #endif
 

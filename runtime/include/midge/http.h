@@ -148,8 +148,9 @@ CODEC_API bool codec_http_has_token(codec_slice value, codec_slice token);
 
 /* The bytes of an event, written when they are at most cap: start line, header or trailer line with CRLF, the
  * empty line of END, the bytes of DATA (`chunked`: as a chunk, which is not empty), the "0" and CRLF of LAST,
- * nothing for DONE (`chunked`: the CRLF that ends the body). 0: a word that is empty or has a blank, a text
- * with a control byte, a status of more than three digits. */
+ * nothing for DONE (`chunked`: the CRLF that ends the body). Returns 0 if codec_http_check (refusal.h)
+ * refuses the event. The encoder ignores a header's id and the members of END, which follow from the headers.
+ */
 CODEC_API size_t codec_http_encode(const struct codec_http_event *event, bool chunked, uint8_t *out,
                                    size_t cap);
 

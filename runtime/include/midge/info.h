@@ -1,7 +1,7 @@
 /* info.h: the JSON of an INFO line, one struct for every kind of peer.
  *
- * Clients, routes, gateways and leaf nodes get the same object with different members set
- * (docs/spec/client-protocol.md 2.2, fabric.md 1.5). Members stand here, and are written, in the order in
+ * Clients, routes, gateways and leaf nodes get the same object with different members set.
+ * Members stand here, and are written, in the order in
  * which nats-server 2.15.1 writes them; those without a comment on presence are left out when they have their
  * zero value, but for server_id, server_name, version, proto, go, host, port, headers and max_payload, which
  * are always there. Numbers are Go's: port and proto are read as 64-bit, max_payload as 32-bit integers. */
@@ -51,9 +51,9 @@ struct codec_info {
     codec_slice remote_account; /* account that the peer is bound to */
     bool acc_is_sys;
     int64_t api_lvl;                    /* JetStream API level */
-    struct codec_permission may_import; /* fabric.md 3.11 and 5.6 */
+    struct codec_permission may_import; /* routes and leaf nodes: what may be imported */
     bool has_import;
-    struct codec_permission may_export; /* same */
+    struct codec_permission may_export; /* and exported */
     bool has_export;
     bool lnoc;  /* leaf node origin cluster supported */
     bool lnocu; /* same, for unsubscriptions */
@@ -80,7 +80,7 @@ CODEC_API extern const struct codec_json_table codec_permission_table;
 CODEC_API extern const struct codec_json_table codec_info_table;
 
 /* Read the JSON over *info (zero it first, unless members are to be kept). Strings are copied into the arena.
- * Unknown members are ignored. */
+ * Unknown members are ignored. `error` may be NULL. */
 CODEC_API bool codec_info_read(struct codec_info *info, codec_slice json, struct codec_arena *arena,
                                struct codec_json_error *error);
 

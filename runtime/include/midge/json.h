@@ -10,7 +10,7 @@
  *
  * No function allocates or recurses. Depth is bounded by CODEC_JSON_DEPTH, as in Go. Errors are told in Go's
  * words (codec_json_error_text), because servers show them to their clients. Facts: nats-server 2.15.1 built
- * with Go 1.27 (docs/spec/client-protocol.md 3.3 and 2.5, and what tests/unit/test_codec_json.c records). */
+ * with Go 1.27. */
 #ifndef MIDGE_JSON_H
 #define MIDGE_JSON_H
 
@@ -244,7 +244,8 @@ struct codec_json_options {
 /* Read one JSON text over *into: members whose keys are absent keep their values, null keeps plain members
  * and clears those that can be absent (`has`, bytes, arrays, maps). A repeated key: the last one wins.
  * Errors in the syntax come before those in types, and of those the first is told; on error *into may be
- * partly overwritten. Strings and arrays live as long as the arena's block (and the text, when borrowed). */
+ * partly overwritten. Strings and arrays live as long as the arena's block (and the text, when borrowed).
+ * `error` may be NULL. So may `options`, which means `borrow` without an arena. */
 CODEC_API bool codec_json_read(const struct codec_json_table *table, void *into, codec_slice text,
                                const struct codec_json_options *options, struct codec_json_error *error);
 

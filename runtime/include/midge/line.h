@@ -1,6 +1,6 @@
 /* line.h: the control line, which all NATS text protocols share.
  *
- * A control line is a verb, blanks, arguments and LF. Each protocol has its own Ragel machine (grammar/), but
+ * A control line is a verb, blanks, arguments and LF. Each protocol has its own Ragel machine, but
  * all of them keep what they have found in a struct codec_line, so that a line may end anywhere in a read and
  * go on in the next one: positions are offsets from the first byte of the message, never pointers.
  *

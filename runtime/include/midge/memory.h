@@ -19,20 +19,13 @@ struct codec_arena {
     size_t used; /* bytes asked for so far with their padding; more than cap once something did not fit */
 };
 
-static inline struct codec_arena codec_arena_on(void *block, size_t size)
-{
-    struct codec_arena arena = {(uint8_t *)block, size, 0};
-    return arena;
-}
+CODEC_INLINE struct codec_arena codec_arena_on(void *block, size_t size);
 
 /* n bytes, aligned (a power of two, at most alignof(max_align_t)), not cleared; NULL when they do not fit,
  * and then nothing fits any more. n may be 0: the result is not NULL when the arena has a block. */
 CODEC_API void *codec_arena_take(struct codec_arena *a, size_t n, size_t align);
 
-static inline bool codec_arena_ok(const struct codec_arena *a)
-{
-    return a->used <= a->cap;
-}
+CODEC_INLINE bool codec_arena_ok(const struct codec_arena *a);
 
 /* A byte sink. */
 struct codec_out {
@@ -45,18 +38,44 @@ struct codec_out {
     bool (*grow)(struct codec_out *out, size_t need);
 };
 
-static inline struct codec_out codec_out_on(void *block, size_t size)
-{
-    struct codec_out out = {(uint8_t *)block, size, 0, NULL};
-    return out;
-}
+CODEC_INLINE struct codec_out codec_out_on(void *block, size_t size);
 
 /* codec_out_room when the bytes do not fit. */
 CODEC_API uint8_t *codec_out_grow(struct codec_out *out, size_t n);
 
 /* Room for n bytes more: where they go, and len is advanced; NULL (len is advanced all the same) when they do
  * not fit. */
-static inline uint8_t *codec_out_room(struct codec_out *out, size_t n)
+CODEC_INLINE uint8_t *codec_out_room(struct codec_out *out, size_t n);
+
+CODEC_INLINE void codec_out_put(struct codec_out *out, codec_slice bytes);
+
+CODEC_INLINE void codec_out_byte(struct codec_out *out, char c);
+
+CODEC_INLINE bool codec_out_ok(const struct codec_out *out);
+
+/* What was put; only when codec_out_ok. Valid until the next put. */
+CODEC_INLINE codec_slice codec_out_slice(const struct codec_out *out);
+
+#ifndef CODEC_DECLARATIONS_ONLY
+
+CODEC_INLINE struct codec_arena codec_arena_on(void *block, size_t size)
+{
+    struct codec_arena arena = {(uint8_t *)block, size, 0};
+    return arena;
+}
+
+CODEC_INLINE bool codec_arena_ok(const struct codec_arena *a)
+{
+    return a->used <= a->cap;
+}
+
+CODEC_INLINE struct codec_out codec_out_on(void *block, size_t size)
+{
+    struct codec_out out = {(uint8_t *)block, size, 0, NULL};
+    return out;
+}
+
+CODEC_INLINE uint8_t *codec_out_room(struct codec_out *out, size_t n)
 {
     size_t at = out->len;
     if (out->ptr == NULL || at > out->cap || n > out->cap - at)
@@ -65,30 +84,31 @@ static inline uint8_t *codec_out_room(struct codec_out *out, size_t n)
     return out->ptr + at;
 }
 
-static inline void codec_out_put(struct codec_out *out, codec_slice bytes)
+CODEC_INLINE void codec_out_put(struct codec_out *out, codec_slice bytes)
 {
     uint8_t *p = codec_out_room(out, bytes.len);
     if (p != NULL && bytes.len > 0)
         memcpy(p, bytes.ptr, bytes.len);
 }
 
-static inline void codec_out_byte(struct codec_out *out, char c)
+CODEC_INLINE void codec_out_byte(struct codec_out *out, char c)
 {
     uint8_t *p = codec_out_room(out, 1);
     if (p != NULL)
         *p = (uint8_t)c;
 }
 
-static inline bool codec_out_ok(const struct codec_out *out)
+CODEC_INLINE bool codec_out_ok(const struct codec_out *out)
 {
     return out->len <= out->cap;
 }
 
-/* What was put; only when codec_out_ok. Valid until the next put. */
-static inline codec_slice codec_out_slice(const struct codec_out *out)
+CODEC_INLINE codec_slice codec_out_slice(const struct codec_out *out)
 {
-    return slice_make(out->ptr, out->len);
+    return codec_slice_make(out->ptr, out->len);
 }
+
+#endif
 
 #ifdef __cplusplus
 }

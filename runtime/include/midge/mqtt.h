@@ -13,8 +13,8 @@
  * that may take.
  *
  * Lists (filters, topics, codes, properties) are slices of the packet that were checked;
- * codec_mqtt_filter_next and its kin walk them. Sources: the OASIS standards, and docs/spec/mqtt.md for what
- * Go nats-server 2.15 does. Rules of the pull interface: codec.h. */
+ * codec_mqtt_filter_next and its kin walk them. Rules of the pull interface: codec.h. Most programs need only
+ * the events of this file, with reader.h and writer.h. topic.h turns topics into subjects. */
 #ifndef MIDGE_MQTT_H
 #define MIDGE_MQTT_H
 
@@ -159,8 +159,8 @@ struct codec_mqtt_property {
 /* Takes the first property off a list; false at its end, or where unchecked bytes are no property. */
 CODEC_API bool codec_mqtt_property_next(codec_slice *properties, struct codec_mqtt_property *property);
 
-/* Bytes of one property, written when they are at most cap; 0 when its id is not known or a text is too long.
- */
+/* Bytes of one property, written when they are at most cap; Returns 0 if codec_mqtt_property_check
+ * (refusal.h) refuses it. The id decides the form, and `value` is ignored. */
 CODEC_API size_t codec_mqtt_property_encode(const struct codec_mqtt_property *property, uint8_t *out,
                                             size_t cap);
 
@@ -270,8 +270,8 @@ struct codec_mqtt_filter {
 CODEC_API bool codec_mqtt_filter_next(codec_slice *filters, bool with_options,
                                       struct codec_mqtt_filter *filter);
 
-/* One entry of such a list (`options` is written, the members made of it are not looked at). 0 when the
- * filter is too long. */
+/* One entry of such a list. Writes `options`, or if that is 0, the byte that qos, no_local,
+ * retain_as_published and retain_handling make. Returns 0 if codec_mqtt_filter_check refuses the entry. */
 CODEC_API size_t codec_mqtt_filter_encode(const struct codec_mqtt_filter *filter, bool with_options,
                                           uint8_t *out, size_t cap);
 
@@ -286,10 +286,9 @@ enum codec_mqtt_side {
 
 struct codec_mqtt {
     /* The caller's, to be set at any time between two calls. */
-    uint32_t
-        max_packet;  /* bytes of a whole packet, PUBLISH payload included; default all that MQTT can say */
-    uint8_t version; /* 0: not known, read as 4. Set by a CONNECT that is read */
-    bool accept_v5;  /* default true; false: a CONNECT of level 5 is CODEC_MQTT_BAD_LEVEL */
+    uint32_t max_packet; /* bytes of a whole packet with its payload; default all that MQTT can say */
+    uint8_t version;     /* 0: not known, read as 4. Set by a CONNECT that is read */
+    bool accept_v5;      /* default true; false: a CONNECT of level 5 is CODEC_MQTT_BAD_LEVEL */
     /* Default false. true: a CONNECT may also be of MQTT 3.1 (name MQIsdp, level 3) or of a bridge (level 3
      * or 4 with CODEC_MQTT_BRIDGE set). Such a connection is read as version 4. */
     bool accept_legacy;
@@ -308,27 +307,36 @@ CODEC_API enum codec_rc codec_mqtt_next(struct codec_mqtt *parser, codec_slice *
                                         struct codec_mqtt_event *event);
 
 /* Bytes of the payload that the caller may still take (0 outside a payload). */
-static inline size_t codec_mqtt_payload_left(const struct codec_mqtt *p)
-{
-    return p->left;
-}
+CODEC_INLINE size_t codec_mqtt_payload_left(const struct codec_mqtt *p);
 
 /* The caller took n bytes of the payload, from the front of *in or past the parser; at most payload_left.
  * When all are taken no PAYLOAD event follows. */
 CODEC_API void codec_mqtt_payload_taken(struct codec_mqtt *p, size_t n);
 
-/* The bytes of an event, written when they are at most cap, in the version of the event (of CONNECT: its
- * level). A PUBLISH whose payload is not complete is its head; PAYLOAD is the bytes alone. What 5.0 lets be
- * left out is left out. A user name, password or will that is not empty is written even if its has_ flag is
- * false. 3.1.1 has no properties, and no reason codes outside CONNACK and SUBACK: version 4 omits them. 0:
- * not to be encoded (a string, list or packet too long, an unknown type, a will's QoS or retain flag without
- * a will, in 3.1.1 a password without a user, DUP with QoS 0). */
+/* Returns the number of bytes of the event, and writes them unless that is more than cap. Returns 0 if
+ * codec_mqtt_check (refusal.h) refuses the event. Set `version` to 4 or 5; a CONNECT has its level instead.
+ *
+ *  - A payload that is not empty is always written. `size` must be its length, or 0, which stands for that.
+ *  - With an empty payload and without payload_complete, a PUBLISH is only its head. The caller then sends
+ *    `size` bytes, which is also what a PAYLOAD event writes.
+ *  - A user name, password or will that is not empty is written even if its has_ flag is false.
+ *  - Version 4 omits properties, and reason codes outside CONNACK and SUBACK. QoS 0 omits the packet id.
+ *  - The encoder ignores a CONNECT's `flags` and a list's `count`. It does not know which side you are. */
 CODEC_API size_t codec_mqtt_encode(const struct codec_mqtt_event *event, uint8_t *out, size_t cap);
 
 /* "CONNECT" ...; "" when the type is not known. */
 CODEC_API const char *codec_mqtt_type_name(enum codec_mqtt_type type);
 CODEC_API const char *codec_mqtt_field_name(enum codec_mqtt_field field);
 CODEC_API const char *codec_mqtt_error_text(int kind);
+
+#ifndef CODEC_DECLARATIONS_ONLY
+
+CODEC_INLINE size_t codec_mqtt_payload_left(const struct codec_mqtt *p)
+{
+    return p->left;
+}
+
+#endif
 
 #ifdef __cplusplus
 }

@@ -1,7 +1,7 @@
 /* nkeys.h: the text form of NATS keys: a prefix byte, the key and a checksum, in base32.
  *
- * Only the text is treated here; signing is not. Pure functions. Facts: docs/spec/accounts-auth.md,
- * section 1. The text form does not fix the length of the key, so there are two levels of validity:
+ * Only the text is treated here; signing is not. Pure functions.
+ * The text form does not fix the length of the key, so there are two levels of validity:
  * codec_nkey_is (a KIND key, of any length) and codec_nkey_decode_public (32 bytes, exact prefix). */
 #ifndef MIDGE_NKEYS_H
 #define MIDGE_NKEYS_H

@@ -2,7 +2,7 @@
  *
  * The header comes once, before any other byte of a connection, TLS included. The first 6 bytes decide:
  * "PROXY " is version 1, 0D 0A 0D 0A 00 0D is version 2, anything else is no header and stays unread. Source:
- * the HAProxy specification, read as Go nats-server 2.15 reads it (docs/spec/client-protocol.md, section 16):
+ * the HAProxy specification, read as Go nats-server 2.15 reads it:
  * words of a version 1 line are divided by runs of white space, ports may have leading zeros, only stream
  * transports are taken.
  *
@@ -85,9 +85,9 @@ CODEC_API void codec_proxy_init(struct codec_proxy *parser);
 CODEC_API enum codec_rc codec_proxy_next(struct codec_proxy *parser, codec_slice *in,
                                          struct codec_proxy_event *event);
 
-/* Bytes of the header; written when they are at most cap. 0 for CODEC_PROXY_NONE, for a v1 line that would be
- * too long, and for more extra bytes than a v2 header holds. A v1 line has no place for extra bytes unless it
- * is UNKNOWN. */
+/* Bytes of the header; written when they are at most cap. Returns 0 if codec_proxy_check (refusal.h) refuses
+ * the event. A v1 line omits `local`, and omits the extra bytes unless it is UNKNOWN. A header of the family
+ * UNSPEC omits addresses and ports. */
 CODEC_API size_t codec_proxy_encode(const struct codec_proxy_event *event, uint8_t *out, size_t cap);
 
 /* An address as text in the shortest usual form, an IPv4-mapped one as IPv4; "" for CODEC_PROXY_UNSPEC. */

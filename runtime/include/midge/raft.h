@@ -1,10 +1,10 @@
 /* raft.h: the messages by which NATS servers agree (RAFT on the wire of Go nats-server 2.15).
  *
  * A RAFT message is the body of an ordinary NATS message; its subject says what it is. The layout is fixed
- * fields, all little endian (docs/spec/raft.md, section 3). Node ids are 8 characters.
+ * fields, all little endian. Node ids are 8 characters.
  *
- *     $NRG.V.<group>    vote request           $NRG.AE.<group>  append entry (heartbeat when it has no
- * entries) $NRG.P.<group>    forwarded proposal     $NRG.RP.<group>  forwarded removal of a peer
+ *     $NRG.V.<group>    vote request           $NRG.AE.<group>  append entry or heartbeat
+ *     $NRG.P.<group>    forwarded proposal     $NRG.RP.<group>  forwarded removal of a peer
  *     $NRG.R.<inbox>    vote response (17 bytes) or append entry response (25 bytes)
  *     $NRG.CR.<inbox>   append entry streamed to a peer that catches up
  *     $NRG.CP.<inbox>   append entry response that only says how far the catch up is
@@ -179,17 +179,14 @@ CODEC_API bool codec_raft_append_decode(codec_slice body, struct codec_raft_appe
                                         struct codec_error *error);
 
 /* The term of the leader that sent it: lterm when it has one, else the term it was created in. */
-static inline uint64_t codec_raft_append_leader_term(const struct codec_raft_append *a)
-{
-    return a->end.lterm != 0 ? a->end.lterm : a->head.term;
-}
+CODEC_INLINE uint64_t codec_raft_append_leader_term(const struct codec_raft_append *a);
 
 /* Takes the first entry off *entries. False at the end (or where unchecked bytes are no entry). */
 CODEC_API bool codec_raft_entry_next(codec_slice *entries, struct codec_raft_entry *entry);
 
 /* Bytes that one event takes, written to out when they are at most cap. An append entry is its APPEND, ENTRY
- * and APPEND_END events one behind the other. 0: the event cannot be encoded (entry data above the limit,
- * peers whose length does not fit their count). */
+ * and APPEND_END events one behind the other. Returns 0 if codec_raft_check (refusal.h) refuses the
+ * event. An lterm or extension that is not 0 is written even if its has_ flag is false. */
 CODEC_API size_t codec_raft_encode(const struct codec_raft_event *event, uint8_t *out, size_t cap);
 
 /* A whole append entry, `count` entries (head->count is not looked at), with lterm behind it. 0 when count or
@@ -202,6 +199,15 @@ CODEC_API const char *codec_raft_error_text(int kind);
 /* "vote_request", "append" ...; "normal", "peer_state" ... or "unknown". */
 CODEC_API const char *codec_raft_kind_name(enum codec_raft_kind kind);
 CODEC_API const char *codec_raft_entry_type_name(uint8_t type);
+
+#ifndef CODEC_DECLARATIONS_ONLY
+
+CODEC_INLINE uint64_t codec_raft_append_leader_term(const struct codec_raft_append *a)
+{
+    return a->end.lterm != 0 ? a->end.lterm : a->head.term;
+}
+
+#endif
 
 #ifdef __cplusplus
 }

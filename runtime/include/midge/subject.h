@@ -1,4 +1,4 @@
-/* subject.h: subjects and the patterns made of them (docs/spec/client-protocol.md, section 11).
+/* subject.h: subjects and the patterns made of them.
  *
  * Tokens are what stands between dots. `*` alone as a token stands for one token, `>` alone as the last one
  * for one or more; inside a longer token both are ordinary. All functions are pure, take any bytes and
@@ -24,37 +24,18 @@ struct codec_subject {
 CODEC_API struct codec_subject codec_subject_scan(codec_slice subject);
 
 /* May be subscribed to: no empty token, nothing after `>`. */
-static inline bool codec_subject_is_subscription(codec_slice subject)
-{
-    struct codec_subject s = codec_subject_scan(subject);
-    return !s.empty_token && !s.after_gt;
-}
+CODEC_INLINE bool codec_subject_is_subscription(codec_slice subject);
 
 /* May be published to in pedantic mode: no empty token, no wildcard. */
-static inline bool codec_subject_is_literal(codec_slice subject)
-{
-    struct codec_subject s = codec_subject_scan(subject);
-    return !s.empty_token && s.wildcards == 0;
-}
+CODEC_INLINE bool codec_subject_is_literal(codec_slice subject);
 
 /* May stand in a configuration: as for a subscription, and no blanks. */
-static inline bool codec_subject_is_valid(codec_slice subject)
-{
-    struct codec_subject s = codec_subject_scan(subject);
-    return !s.empty_token && !s.after_gt && !s.blank;
-}
+CODEC_INLINE bool codec_subject_is_valid(codec_slice subject);
 
 /* May be a message's destination: valid, without wildcards. */
-static inline bool codec_subject_is_destination(codec_slice subject)
-{
-    struct codec_subject s = codec_subject_scan(subject);
-    return !s.empty_token && !s.blank && s.wildcards == 0;
-}
+CODEC_INLINE bool codec_subject_is_destination(codec_slice subject);
 
-static inline bool codec_subject_has_wildcard(codec_slice subject)
-{
-    return codec_subject_scan(subject).wildcards > 0;
-}
+CODEC_INLINE bool codec_subject_has_wildcard(codec_slice subject);
 
 /* The next token of *rest, which is advanced behind its dot; false when there was none left. Start with the
  * subject; an empty one has one empty token. *rest with a NULL pointer has none. */
@@ -69,6 +50,39 @@ CODEC_API bool codec_subject_subset(codec_slice a, codec_slice b);
 
 /* Some literal is matched by both. */
 CODEC_API bool codec_subject_collide(codec_slice a, codec_slice b);
+
+#ifndef CODEC_DECLARATIONS_ONLY
+
+CODEC_INLINE bool codec_subject_is_subscription(codec_slice subject)
+{
+    struct codec_subject s = codec_subject_scan(subject);
+    return !s.empty_token && !s.after_gt;
+}
+
+CODEC_INLINE bool codec_subject_is_literal(codec_slice subject)
+{
+    struct codec_subject s = codec_subject_scan(subject);
+    return !s.empty_token && s.wildcards == 0;
+}
+
+CODEC_INLINE bool codec_subject_is_valid(codec_slice subject)
+{
+    struct codec_subject s = codec_subject_scan(subject);
+    return !s.empty_token && !s.after_gt && !s.blank;
+}
+
+CODEC_INLINE bool codec_subject_is_destination(codec_slice subject)
+{
+    struct codec_subject s = codec_subject_scan(subject);
+    return !s.empty_token && !s.blank && s.wildcards == 0;
+}
+
+CODEC_INLINE bool codec_subject_has_wildcard(codec_slice subject)
+{
+    return codec_subject_scan(subject).wildcards > 0;
+}
+
+#endif
 
 #ifdef __cplusplus
 }

@@ -61,34 +61,13 @@ struct codec_member {
 };
 
 /* The zero of a type: false, 0, or no text, items or members. */
-static inline struct codec_value codec_value_zero(enum codec_value_type type)
-{
-    struct codec_value value;
-    memset(&value, 0, sizeof(value));
-    value.type = type;
-    return value;
-}
+CODEC_INLINE struct codec_value codec_value_zero(enum codec_value_type type);
 
-static inline struct codec_value codec_value_text(codec_slice text)
-{
-    struct codec_value value = codec_value_zero(CODEC_VALUE_TEXT);
-    value.text = text;
-    return value;
-}
+CODEC_INLINE struct codec_value codec_value_text(codec_slice text);
 
-static inline struct codec_value codec_value_number(uint64_t number)
-{
-    struct codec_value value = codec_value_zero(CODEC_VALUE_UINT);
-    value.number = number;
-    return value;
-}
+CODEC_INLINE struct codec_value codec_value_number(uint64_t number);
 
-static inline struct codec_value codec_value_bool(bool b)
-{
-    struct codec_value value = codec_value_zero(CODEC_VALUE_BOOL);
-    value.boolean = b;
-    return value;
-}
+CODEC_INLINE struct codec_value codec_value_bool(bool b);
 
 /* The member of an object with that key; NULL: there is none, or `value` is no object. */
 CODEC_API const struct codec_value *codec_value_get(const struct codec_value *value, const char *key);
@@ -120,6 +99,39 @@ CODEC_API enum codec_rc codec_value_read_msgpack(codec_slice *in, size_t limit, 
                                                  enum codec_value_error *error);
 
 CODEC_API const char *codec_value_error_text(int kind);
+
+#ifndef CODEC_DECLARATIONS_ONLY
+
+CODEC_INLINE struct codec_value codec_value_zero(enum codec_value_type type)
+{
+    struct codec_value value;
+    memset(&value, 0, sizeof(value));
+    value.type = type;
+    return value;
+}
+
+CODEC_INLINE struct codec_value codec_value_text(codec_slice text)
+{
+    struct codec_value value = codec_value_zero(CODEC_VALUE_TEXT);
+    value.text = text;
+    return value;
+}
+
+CODEC_INLINE struct codec_value codec_value_number(uint64_t number)
+{
+    struct codec_value value = codec_value_zero(CODEC_VALUE_UINT);
+    value.number = number;
+    return value;
+}
+
+CODEC_INLINE struct codec_value codec_value_bool(bool b)
+{
+    struct codec_value value = codec_value_zero(CODEC_VALUE_BOOL);
+    value.boolean = b;
+    return value;
+}
+
+#endif
 
 #ifdef __cplusplus
 }

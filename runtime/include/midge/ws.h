@@ -1,5 +1,4 @@
-/* ws.h: WebSocket frames (RFC 6455), as Go nats-server 2.15 reads and writes them
- * (docs/spec/client-protocol.md, section 24).
+/* ws.h: WebSocket frames (RFC 6455), as Go nats-server 2.15 reads and writes them.
  *
  * A data frame comes as CODEC_WS_FRAME with as much of its payload as is at hand; what is missing follows in
  * events CODEC_WS_PAYLOAD, so that a frame of any size takes no buffer. Frames of control (ping, pong, close)
@@ -109,15 +108,16 @@ CODEC_API void codec_ws_mask(uint8_t *out, const uint8_t *in, size_t n, const ui
 CODEC_API bool codec_ws_close_code_valid(unsigned code);
 
 /* The head of a frame with event->length bytes of payload; at most CODEC_WS_HEAD_MAX bytes, lengths in their
- * shortest form. Written when it is at most cap. 0 when the length has its top bit set. */
+ * shortest form. Written when it is at most cap. Returns 0 for a head that the parser would refuse. */
 CODEC_API size_t codec_ws_encode_head(const struct codec_ws_event *event, uint8_t *out, size_t cap);
 
-/* The bytes of an event as it came: the head (not of PAYLOAD) and event->payload as it is. 0 when the head
- * cannot be written, or the payload is longer than it says. */
+/* The bytes of an event as it came: the head (not of PAYLOAD) and event->payload as it is. Returns 0 if
+ * codec_ws_check (refusal.h) refuses the event. The opcode decides what the frame is, and the kinds PING,
+ * PONG and CLOSE must agree with it. */
 CODEC_API size_t codec_ws_encode(const struct codec_ws_event *event, uint8_t *out, size_t cap);
 
 /* A close frame: the code (0: empty frame) and the text, cut to what a control frame holds; masked when mask
- * is not NULL. */
+ * is not NULL. Returns 0 for a code that no close frame may have. */
 CODEC_API size_t codec_ws_encode_close(unsigned code, codec_slice text, const uint8_t mask[4], uint8_t *out,
                                        size_t cap);
 

@@ -140,9 +140,10 @@ static uint32_t pass_on(struct delivery *d, struct origin *from, struct account 
     struct codec_out hdr = js_out();
     struct message_sizes sizes;
     codec_headers_begin(&hdr, 0, SLICE_EMPTY);
-    codec_headers_field(&hdr, SLICE_LIT(CLIENT_INFO_CHECKED), checked);
+    codec_headers_field_unchecked(&hdr, SLICE_LIT(CLIENT_INFO_CHECKED), checked);
     if (needs_midge && !js_api_level_too_high(m->hdr))
-        codec_headers_field(&hdr, SLICE_LIT("Nats-Required-Api-Level"), SLICE_LIT(JS_API_LEVEL_MIDGE));
+        codec_headers_field_unchecked(&hdr, SLICE_LIT("Nats-Required-Api-Level"),
+                                      SLICE_LIT(JS_API_LEVEL_MIDGE));
     codec_out_put(&hdr, others.len > 0 ? others : SLICE_LIT("\r\n"));
     struct message marked = {.subject = m->subject,
                              .reply = m->reply,

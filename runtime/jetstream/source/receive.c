@@ -47,8 +47,8 @@ static slice with_source(struct upstream *in, slice hdr, uint64_t seq, slice sub
         codec_out_byte(value, ' ');
         codec_out_put(value, identity);
     }
-    codec_headers_set(out, hdr, SLICE_LIT("Nats-Stream-Source"),
-                      codec_out_ok(value) ? codec_out_slice(value) : SLICE_EMPTY);
+    codec_headers_set_unchecked(out, hdr, SLICE_LIT("Nats-Stream-Source"),
+                                codec_out_ok(value) ? codec_out_slice(value) : SLICE_EMPTY);
     return codec_out_slice(out);
 }
 
@@ -59,8 +59,9 @@ static slice with_time(struct sourcing *s, slice hdr, int64_t time)
     if (time == STORE_TIME_NONE || !codec_out_ok(&s->hdr[0]) || !codec_out_ok(&s->hdr[1]))
         return hdr;
     s->hdr[0].len = 0;
-    codec_headers_set(&s->hdr[0], hdr, SLICE_LIT(SOURCE_TIME_HEADER),
-                      slice_make(number, (size_t)snprintf(number, sizeof number, "%" PRId64, time)));
+    codec_headers_set_unchecked(
+        &s->hdr[0], hdr, SLICE_LIT(SOURCE_TIME_HEADER),
+        slice_make(number, (size_t)snprintf(number, sizeof number, "%" PRId64, time)));
     return codec_out_slice(&s->hdr[0]);
 }
 
@@ -256,7 +257,8 @@ static bool take_message(struct upstream *in, const struct codec_ack_reply *r, c
 static void put_number(struct codec_out *out, slice name, uint64_t value)
 {
     char text[24];
-    codec_headers_field(out, name, slice_make(text, (size_t)snprintf(text, sizeof text, "%" PRIu64, value)));
+    codec_headers_field_unchecked(out, name,
+                                  slice_make(text, (size_t)snprintf(text, sizeof text, "%" PRIu64, value)));
 }
 
 void upstream_confirm(struct upstream *in)

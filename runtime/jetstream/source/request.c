@@ -166,9 +166,9 @@ static void put_headers(const struct upstream *in, struct codec_out *hdr)
         return;
     snprintf(level, sizeof level, "%d", (int)in->level);
     codec_headers_begin(hdr, 0, SLICE_EMPTY);
-    codec_headers_field(hdr, SLICE_LIT("Nats-Required-Api-Level"), slice_str(level));
+    codec_headers_field_unchecked(hdr, SLICE_LIT("Nats-Required-Api-Level"), slice_str(level));
     if (in->level == LEVEL_IDENTITY)
-        codec_headers_field(hdr, SLICE_LIT("Nats-Stream-Identity"), text_of(&in->offered));
+        codec_headers_field_unchecked(hdr, SLICE_LIT("Nats-Stream-Identity"), text_of(&in->offered));
     codec_headers_end(hdr);
 }
 

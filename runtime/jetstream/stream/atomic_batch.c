@@ -202,7 +202,7 @@ static slice marked(struct stream *s, slice hdr)
 {
     struct codec_out *out = &s->copy_hdr;
     out->len = 0;
-    codec_headers_set(out, hdr, header_name(HEADER_BATCH_COMMIT), SLICE_LIT("1"));
+    codec_headers_set_unchecked(out, hdr, header_name(HEADER_BATCH_COMMIT), SLICE_LIT("1"));
     return codec_out_ok(out) ? codec_out_slice(out) : SLICE_EMPTY;
 }
 

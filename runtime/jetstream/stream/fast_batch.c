@@ -292,7 +292,7 @@ static bool propose(struct incoming *d)
     e.message.data = d->data;
     if (codec_headers_get(d->entry->message.hdr, header_name(HEADER_REQUEST_INFO), &info)) {
         out->len = 0;
-        codec_headers_set(out, d->hdr, header_name(HEADER_REQUEST_INFO), info);
+        codec_headers_set_unchecked(out, d->hdr, header_name(HEADER_REQUEST_INFO), info);
         e.message.hdr = codec_out_slice(out);
         if (!codec_out_ok(out))
             return false;

@@ -24,7 +24,7 @@ static bool take(struct incoming *d, struct codec_out *out)
 bool incoming_set_header(struct incoming *d, enum header name, slice value)
 {
     struct codec_out *out = other_buffer(d);
-    codec_headers_set(out, d->hdr, header_name(name), value);
+    codec_headers_set_unchecked(out, d->hdr, header_name(name), value);
     return take(d, out);
 }
 

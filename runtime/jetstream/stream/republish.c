@@ -81,7 +81,7 @@ bool republish_to(struct stream *s, slice subject, int64_t now, slice *to)
 void header_put_number(struct codec_out *out, const char *name, uint64_t value)
 {
     uint8_t digits[20];
-    codec_headers_field(out, slice_str(name), sink_digits(digits, value));
+    codec_headers_field_unchecked(out, slice_str(name), sink_digits(digits, value));
 }
 
 /* Every direct get has these four fields, so they share one request for room. */

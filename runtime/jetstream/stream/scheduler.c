@@ -420,7 +420,7 @@ static void copy_headers(struct codec_out *out, slice hdr)
 static void add(struct codec_out *out, enum header name, slice value)
 {
     if (value.len > 0)
-        codec_headers_field(out, header_name(name), value);
+        codec_headers_field_unchecked(out, header_name(name), value);
 }
 
 /* The time between its quotes. */

@@ -1,28 +1,12 @@
 /* topic.h: MQTT topics and filters as NATS subjects, and back. Pure; any thread.
- *
- * | in a topic | in a subject |
- * | "/" between levels | "." |
- * | an empty level | "/" |
- * | "." | "//" |
- * | space, tab, LF, FF, CR, DEL | "/20", "/09", "/0A", "/0C", "/0D", "/7F" |
- * | a level that is just "*" or ">" | "/2A", "/3E" |
- *
- * The first three rows are the Go server's. They never put a single slash before a digit, so the others are
- * reversible and change no topic that the Go server can carry. */
+ * midge/topic.h describes the mapping, and codec/topic_text.h has the conversions. */
 #ifndef MQTT_TOPIC_H
 #define MQTT_TOPIC_H
 
-#include <midge/slice.h>
+#include "codec/topic_text.h"
 
 /* The most bytes that the subject of a topic of n bytes takes. */
 #define MQTT_SUBJECT_ROOM(n) (3 * (n) + 2)
-
-/* Writes the subject of a topic, or of a filter with its wildcards, and returns its length. Returns 0 for a
- * topic with a wildcard. */
-size_t mqtt_subject_of(slice topic, bool filter, uint8_t *out);
-
-/* Writes the topic of a subject and returns its length. `out` has room for subject.len bytes, or is NULL. */
-size_t mqtt_topic_of(slice subject, uint8_t *out);
 
 /* Turns the subject of a subscription into its topic filter, in place, and returns the new length. */
 size_t mqtt_filter_of(uint8_t *subject, size_t len);
@@ -50,8 +34,5 @@ static inline bool mqtt_is_jetstream(slice subject)
 
 /* Returns the group of "$share.GROUP.subject" and leaves the rest in *subject. Empty: it is not shared. */
 slice mqtt_take_group(slice *subject);
-
-/* Returns whether wildcards are whole levels, "#" is the last level, and a shared filter names its group. */
-bool mqtt_filter_is_valid(slice filter);
 
 #endif

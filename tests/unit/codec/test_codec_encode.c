@@ -472,8 +472,6 @@ static void test_refused(void)
         {CODEC_NATS_ROUTE, FROM,
          "{\"event\":\"RMSG\",\"account\":\"\\t\",\"subject\":\"a\",\"payload\":\"\"}"},
         {CODEC_NATS_ROUTE, FROM,
-         "{\"event\":\"RMSG\",\"account\":\"A\",\"subject\":\"a\",\"reply\":\"\",\"payload\":\"\"}"},
-        {CODEC_NATS_ROUTE, FROM,
          "{\"event\":\"RMSG\",\"account\":\"A\",\"subject\":\"a\",\"reply\":\"b c\",\"payload\":\"\"}"},
         {CODEC_NATS_ROUTE, FROM,
          "{\"event\":\"RMSG\",\"account\":\"A\",\"subject\":\"a\",\"size\":1000000000}"},
@@ -609,7 +607,7 @@ static void test_nothing_is_dropped(void)
                                       .msg = {.subject = BYTES("a"), .queues = BYTES("q1 q2")}};
     WRITES(codec_fabric_encode(CODEC_LEAF, &lmsg, out, sizeof(out)), "LMSG a | q1 q2 0\r\n");
     lmsg.msg.reply = SLICE_LIT("r");
-    CU_ASSERT_EQUAL(codec_fabric_encode(CODEC_LEAF, &lmsg, out, sizeof(out)), 0);
+    WRITES(codec_fabric_encode(CODEC_LEAF, &lmsg, out, sizeof(out)), "LMSG a + r q1 q2 0\r\n");
 
     struct codec_mqtt_event connect = {.type = CODEC_MQTT_CONNECT,
                                        .connect = {.level = 4,

@@ -100,10 +100,10 @@ static void test_parser_refuses(void)
     EXPECT("NATS/1.0\n\r\n", " ERROR 1 at 8");
     EXPECT("NATS/1.0\r\r\n", " ERROR 4 at 9");
     EXPECT("NATS/1.0\r\n: x\r\n\r\n", "0 [] ERROR 3 at 10");
-    EXPECT("NATS/1.0\r\nA b: x\r\n\r\n", "0 [] ERROR 3 at 11");
+    EXPECT("NATS/1.0\r\nA\tb: x\r\n\r\n", "0 [] ERROR 3 at 11");
     EXPECT("NATS/1.0\r\n A: x\r\n\r\n", "0 [] ERROR 3 at 10");
     EXPECT("NATS/1.0\r\nA\r\n\r\n", "0 [] ERROR 3 at 11");
-    EXPECT("NATS/1.0\r\n\xc3\xa4: x\r\n\r\n", "0 [] ERROR 3 at 10");
+    EXPECT("NATS/1.0\r\n\xc3\xa4 b: x\r\n\r\n", "0 [] [\\c3\\a4 b] =[x] end ");
     EXPECT("NATS/1.0\r\nA: x\n\r\n", "0 [] ERROR 4 at 14");
     EXPECT("NATS/1.0\r\nA: x\rB\r\n", "0 [] ERROR 4 at 15");
     EXPECT("NATS/1.0\r\n\rX", "0 [] ERROR 4 at 11");
@@ -168,6 +168,9 @@ static void set_gives(const char *block, const char *name, const char *value, co
     expect_text(&out, want);
     codec_headers_set(&size, slice_str(block), slice_str(name), slice_str(value));
     CU_ASSERT_EQUAL(size.len, out.len);
+    out.len = 0;
+    codec_headers_set_unchecked(&out, slice_str(block), slice_str(name), slice_str(value));
+    expect_text(&out, want);
 }
 
 static void remove_gives(const char *block, const char *name, const char *want)
@@ -204,7 +207,6 @@ static void test_rewriting(void)
     set_gives("NATS/1.0\r\nB: 2\r\nA:0\r\n\r\n", "A", "1", "NATS/1.0\r\nB: 2\r\nA: 1\r\n\r\n");
     set_gives("NATS/1.0\r\nA: 0\r\n\r\n", "A", "1", "NATS/1.0\r\nA: 1\r\n\r\n");
     set_gives("NATS/1.0 503\r\n\r\n", "A", "1", "NATS/1.0 503\r\nA: 1\r\n\r\n");
-    set_gives("NATS/1.0\r\nB: 2", "A", "1", "NATS/1.0\r\nB: 2A: 1\r\n\r\n");
     remove_gives("NATS/1.0\r\nA: 0\r\nB: 2\r\n\r\n", "A", "NATS/1.0\r\nB: 2\r\n\r\n");
     remove_gives("NATS/1.0\r\nA: 0\r\nA: 2\r\n\r\n", "A", "NATS/1.0\r\nA: 2\r\n\r\n");
     remove_gives("NATS/1.0\r\nA: 0\r\n\r\n", "A", "");

@@ -177,7 +177,7 @@ static enum handover_verdict hand_over_traced(struct handover *handover, const s
         return handover_take(handover, l);
     struct codec_out hdr = {.grow = delivery_text_grow};
     struct internal_msg copy = *l;
-    codec_headers_set(&hdr, l->hdr, SLICE_LIT(MSG_TRACE_DEST), SLICE_LIT(MSG_TRACE_DISABLED));
+    codec_headers_set_unchecked(&hdr, l->hdr, SLICE_LIT(MSG_TRACE_DEST), SLICE_LIT(MSG_TRACE_DISABLED));
     if (codec_out_ok(&hdr))
         copy.hdr = codec_out_slice(&hdr);
     enum handover_verdict verdict = handover_take(handover, &copy);

@@ -1,0 +1,165 @@
+/* mqtt_check.c: which MQTT events can be encoded. It applies the parser's own checks to an event's fields. */
+#include "codec/mqtt_encode.h"
+#include "codec/payload_rules.h"
+
+enum codec_refusal codec_mqtt_refusal_of(enum codec_mqtt_error error)
+{
+    switch (error) {
+    case CODEC_MQTT_OK:
+        return CODEC_ACCEPTED;
+    case CODEC_MQTT_BAD_UTF8:
+    case CODEC_MQTT_NUL_IN_STRING:
+        return CODEC_REFUSED_STRING;
+    case CODEC_MQTT_EMPTY_TOPIC:
+    case CODEC_MQTT_WILDCARD_IN_TOPIC:
+        return CODEC_REFUSED_TOPIC;
+    case CODEC_MQTT_NO_FILTERS:
+    case CODEC_MQTT_NO_CODES:
+        return CODEC_REFUSED_EMPTY_LIST;
+    case CODEC_MQTT_BAD_OPTIONS:
+        return CODEC_REFUSED_FILTER;
+    default: /* the callers have checked all other fields */
+        return CODEC_REFUSED_PROPERTY;
+    }
+}
+
+static enum codec_refusal check_string(slice text, bool is_topic)
+{
+    if (text.len > UINT16_MAX)
+        return CODEC_REFUSED_TOO_LONG;
+    return codec_mqtt_refusal_of(is_topic ? codec_mqtt_topic_error(text) : codec_mqtt_string_error(text));
+}
+
+/* `type` is 0 for a will. */
+static enum codec_refusal check_properties(uint8_t version, unsigned type, slice properties)
+{
+    struct codec_mqtt_fault fault;
+    uint8_t id;
+    size_t at;
+    if (version != 5 || properties.len == 0)
+        return CODEC_ACCEPTED;
+    enum codec_mqtt_error error = codec_mqtt_properties_check(properties, 1u << type, &id, &at);
+    if (error == CODEC_MQTT_OK)
+        error =
+            codec_mqtt_properties_error(CODEC_MQTT_FROM_ANY, (enum codec_mqtt_type)type, properties, &fault);
+    return codec_mqtt_refusal_of(error);
+}
+
+static enum codec_refusal check_will(const struct codec_mqtt_connect *c)
+{
+    if (!mqtt_has_will(c)) {
+        bool stray =
+            c->will_qos != 0 || c->will_retain || c->will_payload.len > 0 || c->will_properties.len > 0;
+        return stray ? CODEC_REFUSED_FLAGS : CODEC_ACCEPTED;
+    }
+    if (c->will_qos > 2)
+        return CODEC_REFUSED_QOS;
+    enum codec_refusal why = c->will_topic.len == 0 ? CODEC_REFUSED_TOPIC : check_string(c->will_topic, true);
+    return why != CODEC_ACCEPTED ? why : check_properties(c->level, 0, c->will_properties);
+}
+
+static enum codec_refusal check_connect(const struct codec_mqtt_connect *c)
+{
+    if (c->will_payload.len > UINT16_MAX || c->password.len > UINT16_MAX)
+        return CODEC_REFUSED_TOO_LONG;
+    if (c->level == 4 && mqtt_has_password(c) && !mqtt_has_user(c))
+        return CODEC_REFUSED_FLAGS;
+    enum codec_refusal why = check_string(c->client_id, false);
+    if (why == CODEC_ACCEPTED)
+        why = check_string(c->user_name, false);
+    return why != CODEC_ACCEPTED ? why : check_will(c);
+}
+
+static enum codec_refusal check_publish(const struct codec_mqtt_publish *p, uint8_t version)
+{
+    if (p->qos > 2)
+        return CODEC_REFUSED_QOS;
+    if (p->qos == 0 && p->dup)
+        return CODEC_REFUSED_FLAGS;
+    if (p->topic.len == 0 && version != 5) /* an alias would be omitted */
+        return CODEC_REFUSED_TOPIC;
+    enum codec_refusal why = check_string(p->topic, true);
+    return why != CODEC_ACCEPTED ? why : payload_check(p->payload_complete, p->payload, p->size, 0);
+}
+
+enum codec_refusal codec_mqtt_filter_check(const struct codec_mqtt_filter *f, bool with_options)
+{
+    uint8_t options = with_options ? mqtt_options_of(f) : 0;
+    bool from_members = with_options && f->options == 0;
+    if ((options & 3) == 3 || (from_members && f->qos > 2))
+        return CODEC_REFUSED_QOS;
+    if (f->filter.len == 0 || !mqtt_options_valid(options, 5) || (from_members && f->retain_handling > 2) ||
+        ((options & 4) != 0 && slice_starts(f->filter, SLICE_LIT("$share/"))))
+        return CODEC_REFUSED_FILTER;
+    return check_string(f->filter, false);
+}
+
+static enum codec_refusal check_filters(const struct codec_mqtt_event *e)
+{
+    bool with_options = e->type == CODEC_MQTT_SUBSCRIBE;
+    struct codec_mqtt_filter f;
+    slice rest = e->filters.filters;
+    enum codec_refusal why = rest.len == 0 ? CODEC_REFUSED_EMPTY_LIST : CODEC_ACCEPTED;
+    while (why == CODEC_ACCEPTED && rest.len > 0) {
+        if (!codec_mqtt_filter_next(&rest, with_options, &f) || (e->version == 4 && f.options > 3))
+            return CODEC_REFUSED_FILTER;
+        why = codec_mqtt_filter_check(&f, with_options);
+    }
+    return why;
+}
+
+enum codec_refusal codec_mqtt_check_fields(const struct codec_mqtt_event *e)
+{
+    uint8_t version = e->type == CODEC_MQTT_CONNECT ? e->connect.level : e->version;
+    if (e->type < CODEC_MQTT_CONNECT || e->type > CODEC_MQTT_AUTH ||
+        (e->type == CODEC_MQTT_AUTH && version == 4))
+        return CODEC_REFUSED_KIND;
+    if (version != 4 && version != 5)
+        return CODEC_REFUSED_VERSION;
+    struct codec_mqtt_fault fault;
+    enum codec_refusal why = CODEC_ACCEPTED;
+    slice properties = SLICE_EMPTY;
+    bool lacks_id = false;
+    switch (e->type) {
+    case CODEC_MQTT_CONNECT:
+        why = check_connect(&e->connect);
+        properties = e->connect.properties;
+        break;
+    case CODEC_MQTT_CONNACK:
+        properties = e->connack.properties;
+        break;
+    case CODEC_MQTT_PUBLISH:
+        why = check_publish(&e->publish, version);
+        properties = e->publish.properties;
+        lacks_id = e->publish.qos > 0 && e->publish.packet_id == 0;
+        break;
+    case CODEC_MQTT_SUBSCRIBE:
+    case CODEC_MQTT_UNSUBSCRIBE:
+        why = check_filters(e);
+        properties = e->filters.properties;
+        lacks_id = e->filters.packet_id == 0;
+        break;
+    case CODEC_MQTT_SUBACK:
+    case CODEC_MQTT_UNSUBACK:
+        properties = e->codes.properties;
+        lacks_id = e->codes.packet_id == 0;
+        break;
+    case CODEC_MQTT_DISCONNECT:
+    case CODEC_MQTT_AUTH:
+        properties = e->reason.properties;
+        break;
+    case CODEC_MQTT_PINGREQ:
+    case CODEC_MQTT_PINGRESP:
+        break;
+    default: /* PUBACK, PUBREC, PUBREL, PUBCOMP */
+        properties = e->ack.properties;
+        lacks_id = e->ack.packet_id == 0;
+        break;
+    }
+    if (why == CODEC_ACCEPTED)
+        why = lacks_id ? CODEC_REFUSED_PACKET_ID : check_properties(version, e->type, properties);
+    /* The parser's check of filters needs their count, which encoders ignore. */
+    if (why == CODEC_ACCEPTED && e->type != CODEC_MQTT_SUBSCRIBE && e->type != CODEC_MQTT_UNSUBSCRIBE)
+        why = codec_mqtt_refusal_of(codec_mqtt_packet_error(e, &fault));
+    return why;
+}
