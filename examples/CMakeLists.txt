@@ -2,7 +2,7 @@
 cmake_minimum_required(VERSION 3.16)
 project(midge-examples LANGUAGES C)
 find_package(midge-codec 0.2 REQUIRED)
-foreach(program subjects publish js_publish mqtt_print rewrite)
+foreach(program subjects publish js_publish mqtt_print mqtt_subscribe firewall rewrite)
     add_executable(${program} ${program}.c)
     target_compile_definitions(${program} PRIVATE _DEFAULT_SOURCE)
     target_link_libraries(${program} PRIVATE midge::codec)

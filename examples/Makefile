@@ -2,7 +2,7 @@
 #     make PKG_CONFIG_PATH=/usr/local/lib/pkgconfig
 PKG_CONFIG ?= pkg-config
 CFLAGS ?= -O2 -Wall -Wextra
-programs = subjects publish js_publish mqtt_print rewrite
+programs = subjects publish js_publish mqtt_print mqtt_subscribe firewall rewrite
 
 all: $(programs)
 

@@ -1,15 +1,31 @@
-/* dial.h: the sockets of the examples; nothing of the toolkit is in here. What goes wrong ends the program.
- */
+/* dial.h: the sockets and the error handling of the examples. What goes wrong ends the program. */
 #ifndef EXAMPLES_DIAL_H
 #define EXAMPLES_DIAL_H
 
+#include <midge/refusal.h>
+
+#include <arpa/inet.h>
 #include <netdb.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-static inline void die(const char *what)
+static inline _Noreturn void fail(const char *why)
+{
+    fprintf(stderr, "%s\n", why);
+    exit(1);
+}
+
+/* Takes the result of a function of writer.h. */
+static inline void must(enum codec_refusal result)
+{
+    if (result != CODEC_ACCEPTED)
+        fail(codec_refusal_text(result));
+}
+
+static inline _Noreturn void die(const char *what)
 {
     perror(what);
     exit(1);
@@ -32,6 +48,30 @@ static inline int dial(const char *host, const char *port)
     if (fd < 0)
         die(host);
     return fd;
+}
+
+/* Listens on a port of the loopback address, or on a free one for "0". Returns only in a new process for each
+ * client, with that client's socket. */
+static inline int fork_for_each_client(const char *port)
+{
+    struct sockaddr_in here = {.sin_family = AF_INET, .sin_port = htons((uint16_t)atoi(port))};
+    socklen_t len = sizeof(here);
+    int listener = socket(AF_INET, SOCK_STREAM, 0), fd;
+    here.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    if (bind(listener, (struct sockaddr *)&here, len) != 0 || listen(listener, 16) != 0)
+        die("listen");
+    getsockname(listener, (struct sockaddr *)&here, &len);
+    printf("listening on port %d\n", ntohs(here.sin_port));
+    fflush(stdout);
+    signal(SIGCHLD, SIG_IGN);
+    while ((fd = accept(listener, NULL, NULL)) >= 0) {
+        if (fork() == 0) {
+            close(listener);
+            return fd;
+        }
+        close(fd);
+    }
+    die("accept");
 }
 
 static inline void write_all(int fd, const uint8_t *bytes, size_t len)

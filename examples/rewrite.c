@@ -2,14 +2,12 @@
  *
  * What clients publish and subscribe to under FROM happens under TO on the server, and what the server sends
  * under TO reaches them under FROM; all else passes as it is. Each message is decoded, changed and encoded
- * again, so it is correct whatever lengths change. Each client gets a process. Payloads of any size
- * pass through in parts. */
+ * again, so it is correct whatever lengths change. Each client gets a process. It uses the parsers without a
+ * reader, so payloads of any size pass through in parts. firewall.c is the simpler proxy. */
 #include <midge/client.h>
 #include <midge/memory.h>
 
-#include <arpa/inet.h>
 #include <poll.h>
-#include <signal.h>
 
 #include "dial.h"
 
@@ -127,23 +125,7 @@ int main(int argc, char **argv)
 {
     if (argc != 6)
         return fprintf(stderr, "usage: rewrite LISTEN_PORT HOST PORT FROM TO\n"), 1;
-    struct sockaddr_in here = {.sin_family = AF_INET, .sin_port = htons((uint16_t)atoi(argv[1]))};
-    socklen_t len = sizeof(here);
-    int listener = socket(AF_INET, SOCK_STREAM, 0), near;
-    here.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    if (bind(listener, (struct sockaddr *)&here, len) != 0 || listen(listener, 16) != 0)
-        die("listen");
-    getsockname(listener, (struct sockaddr *)&here, &len);
-    printf("listening on port %d\n", ntohs(here.sin_port));
-    fflush(stdout);
-    signal(SIGCHLD, SIG_IGN);
-    while ((near = accept(listener, NULL, NULL)) >= 0) {
-        if (fork() == 0) {
-            close(listener);
-            serve(near, dial(argv[2], argv[3]), slice_str(argv[4]), slice_str(argv[5]));
-            return 0;
-        }
-        close(near);
-    }
-    die("accept");
+    int near = fork_for_each_client(argv[1]);
+    serve(near, dial(argv[2], argv[3]), slice_str(argv[4]), slice_str(argv[5]));
+    return 0;
 }

@@ -1,39 +1,22 @@
 /* subjects < BYTES: prints the subject of each message that a NATS client publishes. */
-#include <midge/client.h>
+#include <midge/reader.h>
 #include <stdio.h>
 #include <unistd.h>
 
 int main(void)
 {
-    static uint8_t buffer[1 << 16]; /* holds one line; payloads of any size only pass through */
-    struct codec_client parser;
-    struct codec_client_event event;
-    size_t kept = 0;
-    ssize_t n;
-    codec_client_init(&parser);
-    parser.headers = true; /* accept HPUB */
-    parser.max_control_line = sizeof(buffer) / 2;
-    while ((n = read(STDIN_FILENO, buffer + kept, sizeof(buffer) - kept)) > 0) {
-        slice in = slice_make(buffer, kept + (size_t)n);
-        enum codec_rc rc;
-        while ((rc = codec_client_next(&parser, &in, &event)) == CODEC_EVENT) {
-            if (event.kind == CODEC_CLIENT_PUB || event.kind == CODEC_CLIENT_HPUB)
-                printf("%.*s\n", (int)event.pub.subject.len, (const char *)event.pub.subject.ptr);
-        }
-        if (rc == CODEC_ERROR) {
-            fprintf(stderr, "offset %llu: %s\n", (unsigned long long)event.error.offset,
-                    codec_client_error_text((enum codec_client_error)event.error.kind));
-            return 1;
-        }
-        /* Drop the part of a payload that has arrived, and keep the start of a line. */
-        size_t payload = slice_first(in, codec_client_payload_left(&parser)).len;
-        codec_client_payload_taken(&parser, payload);
-        kept = in.len - payload;
-        memmove(buffer, in.ptr + payload, kept);
+    static uint8_t piece[1 << 16], buffer[16 << 20]; /* the buffer holds the largest message */
+    struct codec_reader reader;
+    struct codec_client_event e;
+    ssize_t n = 0;
+    codec_reader_for_client(&reader, buffer, sizeof(buffer));
+    while (reader.error.kind == 0 && (n = read(STDIN_FILENO, piece, sizeof(piece))) > 0) {
+        for (slice in = slice_make(piece, (size_t)n); codec_read_client(&reader, &in, &e) == CODEC_EVENT;)
+            if (e.kind == CODEC_CLIENT_PUB || e.kind == CODEC_CLIENT_HPUB)
+                printf("%.*s\n", (int)e.pub.subject.len, (const char *)e.pub.subject.ptr);
     }
-    if (n < 0 || !codec_client_at_verb(&parser)) {
-        fputs(n < 0 ? "cannot read the input\n" : "the input ends inside a message\n", stderr);
-        return 1;
-    }
-    return 0;
+    if (n == 0 && codec_reader_at_boundary(&reader))
+        return 0;
+    fprintf(stderr, "%s\n", n < 0 ? "cannot read the input" : codec_reader_error_text(&reader));
+    return 1;
 }

@@ -56,6 +56,7 @@ move usr/share/doc/midge/examples/embed usr/share/doc/libmidge-dev/examples
 move usr/share/doc/midge/embedding.md usr/share/doc/libmidge-dev/embedding.md
 move usr/share/doc/midge/examples usr/share/doc/libmidge-codec-dev/examples
 move usr/share/doc/midge/codec-library.md usr/share/doc/libmidge-codec-dev/codec-library.md
+move usr/share/doc/midge/codec-reference.md usr/share/doc/libmidge-codec-dev/codec-reference.md
 rm "$doc/midge/LICENSE"
 
 # Packages are stripped; profiles of the running server name its functions by this copy (server/monitor/symbols.h).

@@ -25,6 +25,7 @@ is_present() {
     pc:*) pkg-config --exists "$name" 2>/dev/null ;;
     h:*) "${CC:-cc}" -E -include "$name" -x c /dev/null >/dev/null 2>&1 ;;
     lib:*) [ -f "$("${CC:-cc}" -print-file-name="$name" 2>/dev/null)" ] ;;
+    py:*) python3 -c "import $name" 2>/dev/null ;;
     file:*) [ -e "$name" ] ;;
     *) return 1 ;;
     esac

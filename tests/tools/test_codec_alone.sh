@@ -72,11 +72,11 @@ check 'Cortex-M: it needs six functions' needs_little "$work/m0-usr/lib/libmidge
 mkdir "$work/one"
 ln -s "$fetched/gen" "$repository/gen"
 check 'one file: it is written' tools/amalgamate.py "$repository" "$work/one" 0
-sed 's/<midge\/client.h>/"midge-codec.h"/' examples/subjects.c >"$work/one/subjects.c"
+sed 's/<midge\/reader.h>/"midge-codec.h"/' examples/subjects.c >"$work/one/subjects.c"
 cp tests/tools/consumer/from_cxx.cc "$work/one"
 cd "$work/one" || exit
 # -save-temps keeps the object for the C++ program.
-check 'one file: one command builds a program' cc -std=c17 -pedantic-errors -Wall -Wextra -Werror -save-temps subjects.c midge-codec.c -o subjects
+check 'one file: one command builds a program' cc -std=c17 -O2 -pedantic-errors -Wall -Wextra -Werror -save-temps subjects.c midge-codec.c -o subjects
 check 'one file: the program runs' prints_subjects ./subjects
 check 'one file: C++ links it' c++ -std=c++17 -pedantic-errors -DSINGLE_FILE from_cxx.cc ./*midge-codec.o -o from_cxx
 check 'one file: the C++ program runs' runs_from_cxx ./from_cxx

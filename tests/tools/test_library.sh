@@ -14,6 +14,7 @@ mkdir -p "$work/c" "$work/cmake"
 check 'install' tools/install.sh BUILD="$build" PREFIX=/usr DESTDIR="$work" >"$work/install.log"
 for file in bin/midge bin/midge-decode bin/midge-capture bin/midge-store lib/libmidge-codec.a lib/libmidge-codec.so \
     lib/pkgconfig/midge-codec.pc lib/cmake/midge-codec/midge-codec-config.cmake share/doc/midge/codec-library.md \
+    share/doc/midge/codec-reference.md \
     share/doc/midge/examples/publish.c share/man/man1/midge-decode.1 share/man/man1/midge-store.1; do
     check "installed: $file" test -e "$prefix/$file"
 done
@@ -29,12 +30,12 @@ check 'midge finds its tools where it lies' finds_its_tools
 library=$prefix/lib/libmidge-codec.so
 headers=("$prefix"/include/midge/*.h)
 printf '#include <midge/%s>\n' "${headers[@]##*/}" >"$work/all.c"
-# The compiler's own list of the functions that the headers declare (static ones aside), and the tables.
-gcc -std=c17 -I "$prefix/include" -aux-info "$work/all.x" -fsyntax-only "$work/all.c"
+# The compiler's own list of the functions that the headers declare (the inline ones too), and the tables.
+gcc -std=c17 -DCODEC_EXPORT_INLINES -I "$prefix/include" -aux-info "$work/all.x" -fsyntax-only "$work/all.c"
 {
-    sed -n '/include\/midge\//{/ static /d;s/.*[ *]\([a-z0-9_]*\) (.*/\1/p}' "$work/all.x"
+    sed -n '/include\/midge\//s/^[^(]*[ *]\([a-z0-9_]*\) (.*/\1/p' "$work/all.x"
     sed -n 's/^CODEC_API extern const .*[ *]\([a-z0-9_]*\);/\1/p' "${headers[@]}"
-} | sort >"$work/declared"
+} | sort -u >"$work/declared"
 nm -D --defined-only "$library" | awk '{ print $3 }' | sort >"$work/exported"
 readelf -sW "$prefix/lib/libmidge-codec.a" | awk '$5 == "GLOBAL" && $7 != "UND" { print $6, $8 }' | sort >"$work/static"
 check 'the headers declare something' test "$(wc -l <"$work/declared")" -gt 100
@@ -58,6 +59,14 @@ alone() { # each header by itself, in C and in C++
     done
 }
 check 'every header stands alone, in C and in C++' alone 2>&1
+own_names() { # own_names COMPILER...
+    printf '#define CODEC_NO_SHORT_NAMES\n#include <midge/all.h>\nstruct slice { int slice_make, SLICE_EMPTY; };
+int slice(void), slice_str(void);\n' | "$@" -Wall -Werror -I "$prefix/include" -fsyntax-only -
+}
+check 'the short names can be turned off, in C' own_names gcc -x c
+check 'and in C++' own_names g++ -x c++
+check 'C++ needs no cast for an error' g++ -I "$prefix/include" -include midge/client.h -fsyntax-only -x c++ - \
+    <<<'const char *f(codec_error e) { return e.kind ? codec_server_error_text(e.kind) : codec_client_error_text(e.kind); }'
 # Clang knows extensions that gcc lets pass.
 together() { { echo '#include <valarray>'$'\n''using namespace std;' && cat "$work/all.c"; } | "$clang" -x c++ -std=c++17 -pedantic-errors -I "$prefix/include" -fsyntax-only -; }
 if clang=$(tools/llvm.sh clang); then
@@ -110,6 +119,17 @@ fails_on() { ! printf '%b' "$1" | "$subjects" >/dev/null 2>&1; }
 check 'subjects: input that ends inside a payload' fails_on 'PUB a 5\r\nab'
 check 'subjects: or inside a line' fails_on 'PUB a'
 
+# ---- Python ----
+
+if python3 -c 'import cffi' 2>/dev/null; then
+    from_python() { python3 "$work/c/subjects.py" "$prefix"; }
+    check 'subjects.py' prints_subjects from_python
+    check 'cffi drives the library' tests/tools/codec_binding.py "$prefix"
+else
+    check 'cffi is installed, as the gate requires' test -z "${MIDGE_REQUIRE_PEERS:-}"
+    echo 'SKIP the library from Python: cffi is not installed'
+fi
+
 # ---- the MQTT printer ----
 
 golden=tests/golden/wire
@@ -136,7 +156,7 @@ check 'mqtt_print: input that ends inside it' cut_short
 
 # ---- publish and rewrite, with midge ----
 
-printf 'max_payload: 4MB\njetstream { store_dir: "%s" }\n' "$work/store" >"$work/midge.conf"
+printf 'max_payload: 4MB\nserver_name: s\nmqtt { listen: "127.0.0.1:-1" }\njetstream { store_dir: "%s" }\n' "$work/store" >"$work/midge.conf"
 start_server "$prefix/bin/midge" "$work/midge.log" -c "$work/midge.conf" || finish
 open_client 5 "$port"
 say 5 'CONNECT {"verbose":false,"headers":true}\r\nSUB > 1\r\nPING\r\n'
@@ -190,4 +210,21 @@ check 'js_publish: with an ID' js_says 'S 2' kept.a two id
 check 'js_publish: a duplicate' js_says 'S 2 duplicate' kept.a two id
 check 'js_publish: an API error' js_says 'js_publish: message size exceeds maximum allowed (10054)' kept.a "$(bytes 200)"
 check 'js_publish: no stream' js_says 'js_publish: no stream listens on that subject' lost x
+
+# ---- mqtt_subscribe ----
+
+"$work/c/mqtt_subscribe" 127.0.0.1 "$(sed -n 's/.*Listening for MQTT clients on .*:\([0-9]*\).*/\1/p' "$work/midge.log")" 'home/#' >"$work/mqtt.log" &
+pids+=($!)
+check 'mqtt_subscribe: it subscribes' quietly wait_for '^subscribed' "$work/mqtt.log"
+"$work/c/publish" 127.0.0.1 "$port" home.v1//2 warm
+check 'mqtt_subscribe: a message, with its subject' quietly wait_for '^home/v1.2 home.v1//2 warm$' "$work/mqtt.log"
+
+# ---- firewall, with nats.c ----
+
+"$work/c/firewall" 0 127.0.0.1 "$port" 'secret.>' hunter2 '***' >"$work/firewall.log" &
+pids+=($!)
+middle=$(wait_for 'listening' "$work/firewall.log" | sed 's/.* //')
+read -ra nats_flags < <(pkg-config --cflags --libs libnats)
+check 'firewall: its clients build' gcc -o "$work/firewall_clients" tests/tools/firewall_clients.c "${nats_flags[@]}"
+check 'firewall: it blocks subjects and changes payloads' "$work/firewall_clients" "nats://127.0.0.1:$middle" "nats://127.0.0.1:$port"
 finish
