@@ -30,8 +30,9 @@ size_t codec_proxy_line_scan(struct codec_proxy *ps, const uint8_t *line, size_t
 {
     const uint8_t *p = line + ps->seen, *pe = line + len;
     size_t length = 0;
-    if (ps->seen == 0)
+    if (ps->seen == 0) {
         ps->cs = proxy_line_start;
+    }
     %% write exec;
     ps->seen = (uint8_t)(p - line);
     return length;

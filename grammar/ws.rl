@@ -51,8 +51,9 @@ enum codec_ws_error codec_ws_head_scan(struct codec_ws *ps, const uint8_t *head,
     struct codec_ws_event *f = &ps->frame;
     enum codec_ws_error error = CODEC_WS_OK;
     bool done = false;
-    if (ps->seen == 0)
+    if (ps->seen == 0) {
         ps->cs = ps->masking == CODEC_WS_MASK_NONE ? ws_head_en_bit_ignored : ws_head_en_as_marked;
+    }
     %% write exec;
     ps->seen = (uint8_t)(p - head);
     *complete = done;
