@@ -56,8 +56,9 @@ static enum codec_capture_error read_record(const struct codec_value *v, struct 
     return CODEC_CAPTURE_OK;
 }
 
-enum codec_rc codec_capture_next(struct codec_capture *p, slice *in, struct codec_capture_record *r,
-                                 size_t *need)
+/* Reads one value. Sets *skipped if it names the addresses of a connection. */
+static enum codec_rc next_value(struct codec_capture *p, slice *in, struct codec_capture_record *r,
+                                size_t *need, bool *skipped)
 {
     alignas(max_align_t) uint8_t room[ROOM];
     struct codec_arena arena = codec_arena_on(room, sizeof(room));
@@ -71,8 +72,9 @@ enum codec_rc codec_capture_next(struct codec_capture *p, slice *in, struct code
     if (rc != CODEC_EVENT)
         return rc == CODEC_MORE ? rc : fail(p, error_of(error));
     enum codec_capture_error bad = CODEC_CAPTURE_OK;
+    *skipped = p->begun && codec_value_get(&value, "dialer") != NULL;
     if (p->begun) {
-        bad = read_record(&value, r);
+        bad = *skipped ? CODEC_CAPTURE_OK : read_record(&value, r);
     } else {
         *r = (struct codec_capture_record){.bytes = SLICE_EMPTY};
         bad = read_header(&value, &p->header);
@@ -84,6 +86,16 @@ enum codec_rc codec_capture_next(struct codec_capture *p, slice *in, struct code
     p->begun = true;
     p->offset += before.len - in->len;
     return CODEC_EVENT;
+}
+
+enum codec_rc codec_capture_next(struct codec_capture *p, slice *in, struct codec_capture_record *r,
+                                 size_t *need)
+{
+    enum codec_rc rc;
+    bool skipped = false;
+    while ((rc = next_value(p, in, r, need, &skipped)) == CODEC_EVENT && skipped)
+        continue;
+    return rc;
 }
 
 void codec_capture_write_header(struct codec_out *out, const struct codec_capture_header *header)

@@ -14,6 +14,7 @@ struct conversation {
     int from;                     /* of a single stream: its side, or -1 while that is not known */
     uint8_t mqtt_version;         /* 0: not known yet */
     bool mqtt_guessed;            /* a later packet may still correct it */
+    bool encrypted;               /* the start of TLS has been reported */
     struct origin origin;         /* of what is being read */
     struct stream streams[2];
     struct frames *frames; /* NULL: no WebSocket so far */
@@ -59,6 +60,41 @@ static void give_up(struct conversation *c, enum codec_direction d, uint64_t off
 
 /* ---- events ---- */
 
+/* Returns the bytes of a PAYLOAD event of NATS or MQTT, or NULL for any other event. */
+static const slice *piece_of(const struct codec_event *e)
+{
+    switch (e->protocol) {
+    case CODEC_NATS:
+        if (e->direction == CODEC_FROM_DIALER)
+            return e->client.kind == CODEC_CLIENT_PAYLOAD ? &e->client.payload : NULL;
+        return e->server.kind == CODEC_SERVER_PAYLOAD ? &e->server.payload : NULL;
+    case CODEC_NATS_ROUTE:
+    case CODEC_NATS_GATEWAY:
+    case CODEC_NATS_LEAF:
+        return e->fabric.kind == CODEC_FABRIC_PAYLOAD ? &e->fabric.payload : NULL;
+    case CODEC_MQTT:
+        return e->mqtt.type == CODEC_MQTT_PAYLOAD ? &e->mqtt.payload : NULL;
+    default:
+        return NULL;
+    }
+}
+
+/* Prints a message, or a piece of the last message's payload, if the user has selected it. */
+static bool print_selected(struct conversation *c, struct stream *st, const struct codec_event *e)
+{
+    struct origin o = c->origin;
+    const slice *piece = piece_of(e);
+    if (piece == NULL) {
+        st->hidden = !selection_has_event(&c->rules->printer->selection, e);
+        st->payload_at = 0;
+    } else {
+        o.payload_at = st->payload_at;
+        st->payload_at += piece->len;
+    }
+    /* What is left of a payload that was shown in pieces may be its end alone. */
+    return st->hidden || (piece != NULL && piece->len == 0) || printer_event(c->rules->printer, &o, e);
+}
+
 /* A piece of a payload that is too large to be shown whole. */
 static bool take_piece(struct conversation *c, struct stream *st)
 {
@@ -81,26 +117,9 @@ static bool take_piece(struct conversation *c, struct stream *st)
         e.fabric = (struct codec_fabric_event){.kind = CODEC_FABRIC_PAYLOAD, .payload = piece};
     }
     codec_wire_payload_taken(&st->wire, piece.len);
-    bool ok = printer_event(c->rules->printer, &c->origin, &e);
+    bool ok = print_selected(c, st, &e);
     stream_use(st, piece.len);
     return ok;
-}
-
-/* What is left of a payload that was shown in pieces is its end alone. */
-static bool is_empty_payload(const struct codec_event *e)
-{
-    switch (e->protocol) {
-    case CODEC_NATS:
-        return e->direction == CODEC_FROM_DIALER
-                   ? e->client.kind == CODEC_CLIENT_PAYLOAD && e->client.payload.len == 0
-                   : e->server.kind == CODEC_SERVER_PAYLOAD && e->server.payload.len == 0;
-    case CODEC_NATS_ROUTE:
-    case CODEC_NATS_GATEWAY:
-    case CODEC_NATS_LEAF:
-        return e->fabric.kind == CODEC_FABRIC_PAYLOAD && e->fabric.payload.len == 0;
-    default:
-        return false;
-    }
 }
 
 /* HTTP that becomes WebSocket: the request asks, the answer decides. Of one direction alone the half that is
@@ -145,12 +164,10 @@ static bool open_frame(struct conversation *c, const struct codec_event *e)
     return ok;
 }
 
-static bool show(struct conversation *c, const struct codec_event *e)
+static bool show(struct conversation *c, struct stream *st, const struct codec_event *e)
 {
-    if (is_empty_payload(e))
-        return true;
-    bool ok = printer_event(c->rules->printer, &c->origin, e);
-    if (ok && c->rules->raft)
+    bool ok = print_selected(c, st, e);
+    if (ok && c->rules->raft && !st->hidden)
         ok = carried_raft(c->rules, &c->origin, e);
     if (ok && e->protocol == CODEC_WS && !c->inner)
         ok = open_frame(c, e);
@@ -163,7 +180,7 @@ static bool leave_proxy(struct conversation *c, struct stream *st, const struct 
 {
     c->protocol = c->inner ? CODEC_NO_PROTOCOL : c->rules->protocol;
     st->proxy = false;
-    bool shown = e->proxy.version == CODEC_PROXY_NONE || printer_event(c->rules->printer, &c->origin, e);
+    bool shown = e->proxy.version == CODEC_PROXY_NONE || print_selected(c, st, e);
     st->begun = false;
     st->base += st->wire.consumed;
     return shown;
@@ -196,7 +213,7 @@ static bool take_event(struct conversation *c, enum codec_direction d, struct co
     st->settled = st->wire.consumed;
     uint64_t now = c->origin.time;
     c->origin.time = stream_arrival(st, st->base + st->wire.consumed, now);
-    bool ok = show(c, e); /* its bytes stay where they are until then */
+    bool ok = show(c, st, e); /* its bytes stay where they are until then */
     c->origin.time = now;
     learn(c, st, e);
     stream_use(st, size);
@@ -316,6 +333,33 @@ static void take_error(struct conversation *c, enum codec_direction d, const str
     }
 }
 
+/* Skips the rest of a stream that continues with TLS, which is no fault. TLS comes first, or after the INFO
+ * of a NATS protocol. Returns true if the stream is skipped, or if only more bytes can tell. */
+static bool stops_at_tls(struct conversation *c, enum codec_direction d, bool final)
+{
+    struct stream *st = &c->streams[d];
+    slice in = stream_at_hand(st);
+    uint64_t consumed = st->begun ? st->wire.consumed : 0;
+    bool is_first = st->search.active ? st->base == 0 : consumed == 0;
+    bool after_line = !st->search.active && st->begun && st->wire.protocol <= CODEC_NATS_LEAF &&
+                      consumed == st->settled && codec_wire_payload_left(&st->wire) == 0;
+    if (c->inner || st->over || st->unpacker != NULL || in.len == 0 || !(is_first || after_line))
+        return false;
+    /* A record begins with its type and the major version 3. A late recording begins with application data.
+     */
+    if (in.ptr[0] != 0x16 && !(in.ptr[0] == 0x17 && st->search.active))
+        return false;
+    if (in.len == 1 || in.ptr[1] != 3)
+        return in.len == 1 && !final;
+    c->origin.direction = d;
+    if (!c->encrypted)
+        printer_problem(c->rules->printer, &c->origin, st->base + consumed,
+                        "the connection is encrypted with TLS from here on");
+    c->encrypted = true;
+    skip(st);
+    return true;
+}
+
 /* Shows the events of the bytes at hand. `final`: no bytes follow them directly. */
 static bool run_stream(struct conversation *c, enum codec_direction d, bool final)
 {
@@ -324,7 +368,7 @@ static bool run_stream(struct conversation *c, enum codec_direction d, bool fina
     const char *problem;
     bool ok = true, more = true;
     c->origin.direction = d;
-    while (ok && more && !st->over && !st->paused) {
+    while (ok && more && !st->over && !st->paused && !stops_at_tls(c, d, final)) {
         if (st->search.active)
             ok = search(c, d, final);
         if (!ok || !st->begun || st->search.active ||
@@ -488,12 +532,11 @@ bool conversation_gap(struct conversation *c, const struct origin *origin, const
     return ok;
 }
 
-bool conversation_close(struct conversation *c, enum codec_direction direction, bool *both)
+bool conversation_close(struct conversation *c, enum codec_direction direction)
 {
     struct stream *st = &c->streams[direction];
     bool ok = !st->search.active || run_stream(c, direction, true);
-    st->over = st->closed = true;
-    *both = c->streams[0].closed && c->streams[1].closed;
+    st->over = true;
     return ok;
 }
 

@@ -4,8 +4,8 @@
  * The protocol is told, or guessed from the first bytes of both directions. A PROXY header in front of a
  * stream is shown. An upgrade makes both streams go on as WebSocket frames; what the frames carry is a
  * conversation of its own, which is shown behind them. A stream that is malformed is told once and then
- * skipped; the other goes on. A stream whose start or some of whose packets were not recorded continues at
- * the next message instead (resync.h). One thread. */
+ * skipped, and so is one that begins TLS; the other goes on. A stream whose start or some of whose packets
+ * were not recorded continues at the next message instead (resync.h). One thread. */
 #ifndef DECODE_CONVERSATION_H
 #define DECODE_CONVERSATION_H
 
@@ -36,8 +36,8 @@ bool conversation_feed(struct conversation *c, const struct origin *origin, slic
  * began late. Returns false like conversation_feed. */
 bool conversation_gap(struct conversation *c, const struct origin *origin, const char *why);
 
-/* A side has closed; sets *both if the other had, too. Returns false like conversation_feed. */
-bool conversation_close(struct conversation *c, enum codec_direction direction, bool *both);
+/* A side has closed. Returns false like conversation_feed. */
+bool conversation_close(struct conversation *c, enum codec_direction direction);
 
 /* Nothing more comes: what was held back is shown. */
 bool conversation_finish(struct conversation *c);

@@ -21,6 +21,7 @@ static const char usage[] =
     "  -p, --protocol NAME     client (or nats), route, gateway, leaf, mqtt, http, ws, proxy; or auto\n"
     "                          (default): guess it\n"
     "  -f, --format NAME       text (default), json, msgpack: of what is printed\n"
+    "  -a, --addresses         also record both ends of each connection; midge 0.5 cannot read such a file\n"
     "  -q, --quiet             print nothing\n"
     "  -n, --connections N     exit after N connections\n"
     "  -h, --help              this text\n\n"
@@ -38,7 +39,7 @@ struct settings {
     struct relay_address to, listen;
     enum codec_protocol protocol;
     enum format format;
-    bool quiet;
+    bool quiet, addresses;
     uint64_t connections;
     const char *path;
 };
@@ -48,6 +49,7 @@ struct recorder {
     uint64_t started, begun;   /* wall clock and monotonic, ns */
     struct sessions *sessions; /* NULL: nothing is printed */
     struct printer *printer;
+    bool addresses; /* they are recorded */
     uint8_t room[RELAY_BUFFER + 64];
 };
 
@@ -63,6 +65,11 @@ static bool save(struct recorder *r, const struct codec_out *out)
     return r->file == NULL || fwrite(r->room, 1, out->len, r->file) == out->len;
 }
 
+static bool show(struct recorder *r, const struct chunk *chunk)
+{
+    return r->sessions == NULL || (sessions_feed(r->sessions, chunk) && fflush(r->printer->out) == 0);
+}
+
 /* Recorded first, then shown. */
 static bool observe(void *context, uint64_t connection, enum codec_direction direction, slice bytes)
 {
@@ -73,16 +80,33 @@ static bool observe(void *context, uint64_t connection, enum codec_direction dir
     pack_capture_record(&out, &record);
     if (!save(r, &out))
         return false;
-    if (r->sessions == NULL)
-        return true;
     struct chunk chunk = {.connection = connection,
                           .direction = direction,
                           .has_time = true,
                           .time = r->started + time,
                           .bytes = bytes,
                           .end = bytes.len == 0};
-    return sessions_feed(r->sessions, &chunk) && fflush(r->printer->out) == 0;
+    return show(r, &chunk);
 }
+
+static bool opened(void *context, uint64_t connection, const struct ends *ends)
+{
+    struct recorder *r = context;
+    struct codec_out out = codec_out_on(r->room, sizeof(r->room));
+    uint64_t time = clock_ns(CLOCK_MONOTONIC) - r->begun;
+    struct codec_member members[] = {
+        {SLICE_LIT("time"), codec_value_number(time)},
+        {SLICE_LIT("connection"), codec_value_number(connection)},
+        {SLICE_LIT("dialer"), codec_value_text(slice_str(ends->dialer))},
+        {SLICE_LIT("acceptor"), codec_value_text(slice_str(ends->acceptor))},
+    };
+    const struct codec_value record = {.type = CODEC_VALUE_OBJECT, .object = {members, 4}};
+    const struct chunk chunk = {
+        .connection = connection, .has_time = true, .time = r->started + time, .ends = ends};
+    return (!r->addresses || (pack_value(&out, &record) && save(r, &out))) && show(r, &chunk);
+}
+
+static const struct relay_observer observer = {opened, observe};
 
 /* A capture contains passwords and tokens, so only its owner may read it, even if the file existed before. A
  * pipe or a device keeps its mode. Returns NULL with errno set, and then leaves an existing file whole. */
@@ -106,8 +130,10 @@ static FILE *create_private(const char *path)
 
 static bool begin(struct recorder *r, const struct settings *o, struct printer *printer)
 {
-    *r = (struct recorder){
-        .started = clock_ns(CLOCK_REALTIME), .begun = clock_ns(CLOCK_MONOTONIC), .printer = printer};
+    *r = (struct recorder){.started = clock_ns(CLOCK_REALTIME),
+                           .begun = clock_ns(CLOCK_MONOTONIC),
+                           .printer = printer,
+                           .addresses = o->addresses};
     if (!o->quiet && (r->sessions = sessions_new(printer, o->protocol, false, -1)) == NULL)
         return false;
     if (o->path == NULL)
@@ -138,13 +164,18 @@ static int complain(const char *what, const char *value)
 static int read_options(int argc, char **argv, struct settings *o)
 {
     static const struct option options[] = {
-        {"to", required_argument, NULL, 't'},       {"listen", required_argument, NULL, 'l'},
-        {"protocol", required_argument, NULL, 'p'}, {"format", required_argument, NULL, 'f'},
-        {"quiet", no_argument, NULL, 'q'},          {"connections", required_argument, NULL, 'n'},
-        {"help", no_argument, NULL, 'h'},           {NULL, 0, NULL, 0},
+        {"to", required_argument, NULL, 't'},
+        {"listen", required_argument, NULL, 'l'},
+        {"protocol", required_argument, NULL, 'p'},
+        {"format", required_argument, NULL, 'f'},
+        {"quiet", no_argument, NULL, 'q'},
+        {"connections", required_argument, NULL, 'n'},
+        {"addresses", no_argument, NULL, 'a'},
+        {"help", no_argument, NULL, 'h'},
+        {NULL, 0, NULL, 0},
     };
     int c;
-    while ((c = getopt_long(argc, argv, "t:l:p:f:qn:h", options, NULL)) != -1) {
+    while ((c = getopt_long(argc, argv, "t:l:p:f:aqn:h", options, NULL)) != -1) {
         switch (c) {
         case 't':
             if (!relay_address_read(optarg, &o->to))
@@ -161,6 +192,9 @@ static int read_options(int argc, char **argv, struct settings *o)
         case 'f':
             if (!format_read(optarg, &o->format))
                 return complain("not a format (text, json, msgpack):", optarg);
+            break;
+        case 'a':
+            o->addresses = true;
             break;
         case 'q':
             o->quiet = true;
@@ -207,7 +241,7 @@ int main(int argc, char **argv)
     bool ok = begin(&recorder, &o, &printer);
     if (ok) {
         fprintf(stderr, "midge-capture: listening on port %u\n", port);
-        ok = relay_run(listener, &o.to, o.connections, &stop, observe, &recorder, &problem);
+        ok = relay_run(listener, &o.to, o.connections, &stop, &observer, &recorder, &problem);
     }
     int error = errno;
     ok = end(&recorder) && ok;

@@ -24,6 +24,12 @@ static const char usage[] =
     "      --resync         a raw stream may begin inside a message: skip to the next one, also after an "
     "error\n"
     "      --mqtt-version V 3.1.1 or 5, for MQTT that was recorded without its CONNECT; default: guess\n"
+    "  -s, --subject PATTERN\n"
+    "                       show only messages and subscriptions that match, such as 'orders.>'\n"
+    "  -c, --connection WHICH\n"
+    "                       show only this connection: its number, or ADDRESS, ADDRESS:PORT or :PORT of an "
+    "end\n"
+    "      --max-payload N  show at most N bytes of each payload\n"
     "      --raft           show the RAFT messages that servers' messages carry\n"
     "      --color WHEN     auto (default), always, never\n"
     "      --no-progress    no bar on the terminal\n"
@@ -39,6 +45,7 @@ struct settings {
     uint8_t mqtt_version;
     unsigned port;
     const char *color, *path;
+    struct selection selection;
 };
 
 static int complain(const char *what, const char *value)
@@ -56,13 +63,20 @@ static bool read_side(const char *name, int *from)
     return false;
 }
 
-static bool read_port(const char *text, unsigned *port)
+static bool read_number(const char *text, size_t max, size_t *number)
 {
     char *end;
     errno = 0;
-    unsigned long v = strtoul(text, &end, 10);
-    *port = (unsigned)v;
-    return errno == 0 && end != text && *end == '\0' && v > 0 && v <= 65535;
+    *number = strtoul(text, &end, 10);
+    return errno == 0 && end != text && *end == '\0' && text[0] != '-' && *number <= max;
+}
+
+static bool read_port(const char *text, unsigned *port)
+{
+    size_t number;
+    bool ok = read_number(text, UINT16_MAX, &number) && number > 0;
+    *port = (unsigned)number;
+    return ok;
 }
 
 static bool read_mqtt_version(const char *text, uint8_t *version)
@@ -77,17 +91,26 @@ static bool read_mqtt_version(const char *text, uint8_t *version)
 /* -1: go on; else the exit code. */
 static int read_options(int argc, char **argv, struct settings *o)
 {
-    enum { FROM = 256, RAW, RAFT, PORT, COLOR, NO_PROGRESS, RESYNC, MQTT_VERSION };
+    enum { FROM = 256, RAW, RAFT, PORT, COLOR, NO_PROGRESS, RESYNC, MQTT_VERSION, MAX_PAYLOAD };
     static const struct option options[] = {
-        {"protocol", required_argument, NULL, 'p'}, {"format", required_argument, NULL, 'f'},
-        {"from", required_argument, NULL, FROM},    {"raw", no_argument, NULL, RAW},
-        {"raft", no_argument, NULL, RAFT},          {"port", required_argument, NULL, PORT},
-        {"color", required_argument, NULL, COLOR},  {"no-progress", no_argument, NULL, NO_PROGRESS},
-        {"resync", no_argument, NULL, RESYNC},      {"mqtt-version", required_argument, NULL, MQTT_VERSION},
-        {"help", no_argument, NULL, 'h'},           {NULL, 0, NULL, 0},
+        {"protocol", required_argument, NULL, 'p'},
+        {"format", required_argument, NULL, 'f'},
+        {"from", required_argument, NULL, FROM},
+        {"raw", no_argument, NULL, RAW},
+        {"raft", no_argument, NULL, RAFT},
+        {"port", required_argument, NULL, PORT},
+        {"color", required_argument, NULL, COLOR},
+        {"no-progress", no_argument, NULL, NO_PROGRESS},
+        {"resync", no_argument, NULL, RESYNC},
+        {"mqtt-version", required_argument, NULL, MQTT_VERSION},
+        {"subject", required_argument, NULL, 's'},
+        {"connection", required_argument, NULL, 'c'},
+        {"max-payload", required_argument, NULL, MAX_PAYLOAD},
+        {"help", no_argument, NULL, 'h'},
+        {NULL, 0, NULL, 0},
     };
     int c;
-    while ((c = getopt_long(argc, argv, "p:f:h", options, NULL)) != -1) {
+    while ((c = getopt_long(argc, argv, "p:f:s:c:h", options, NULL)) != -1) {
         switch (c) {
         case 'p':
             if (!protocol_read(optarg, &o->protocol))
@@ -113,6 +136,20 @@ static int read_options(int argc, char **argv, struct settings *o)
         case MQTT_VERSION:
             if (!read_mqtt_version(optarg, &o->mqtt_version))
                 return complain("not an MQTT version (3.1.1, 5):", optarg);
+            break;
+        case 's':
+            if (!selection_add_subject(&o->selection, optarg))
+                return complain("not a subject, or too many:", optarg);
+            break;
+        case 'c':
+            if (!selection_add_connection(&o->selection, optarg))
+                return complain("not a connection (NUMBER, ADDRESS, ADDRESS:PORT or :PORT), or too many:",
+                                optarg);
+            break;
+        case MAX_PAYLOAD:
+            if (!read_number(optarg, SIZE_MAX, &o->selection.max_payload))
+                return complain("not a number of bytes:", optarg);
+            o->selection.limits_payload = true;
             break;
         case RESYNC:
             o->resync = true;
@@ -175,7 +212,8 @@ static bool decode(struct source *source, struct printer *printer, const struct 
     while (ok && (rc = source_next(source, &chunk)) == SOURCE_CHUNK) {
         if (sessions == NULL) /* a capture's header has been read by now */
             sessions = open_sessions(source, printer, o);
-        ok = sessions != NULL && sessions_feed(sessions, &chunk);
+        ok = sessions != NULL && sessions_feed(sessions, &chunk) &&
+             (!source_is_live(source) || fflush(printer->out) == 0);
         progress_at(&progress, source_read_bytes(source));
     }
     progress_end(&progress, ok && rc == SOURCE_END);
@@ -209,6 +247,7 @@ int main(int argc, char **argv)
         return EXIT_TROUBLE;
     }
     printer_init(&printer, "midge-decode", stdout, o.format, use_color(&o));
+    printer.selection = o.selection;
     bool ok = decode(source, &printer, &o, &malformed);
     printer_free(&printer);
     source_close(source);

@@ -17,6 +17,7 @@ struct flow {
     bool begun;  /* expected is known */
     bool joined; /* its SYN was not seen, and no data has been given out yet */
     bool ended;
+    bool end_given;    /* later packets, such as the last ACK, do not end it again */
     uint32_t expected; /* sequence number of the next byte */
     struct early *early;
     size_t held;
@@ -27,6 +28,7 @@ struct connection {
     uint64_t number;
     uint64_t last; /* packet that touched it last */
     struct endpoint dialer, acceptor;
+    struct ends ends;
     struct flow flows[2]; /* by direction */
 };
 
@@ -124,6 +126,8 @@ static void begin(struct packets *p, struct connection *c, const struct segment 
                              .number = ++p->connections,
                              .dialer = from_dialer ? s->from : s->to,
                              .acceptor = from_dialer ? s->to : s->from};
+    end_text(c->ends.dialer, c->dialer.address, c->dialer.port);
+    end_text(c->ends.acceptor, c->acceptor.address, c->acceptor.port);
 }
 
 static bool is_over(const struct connection *c)
@@ -184,8 +188,12 @@ static slice unseen(const struct flow *f, uint32_t seq, slice data)
 static struct chunk make_chunk(const struct packets *p, const struct connection *c,
                                enum codec_direction direction, slice bytes)
 {
-    return (struct chunk){
-        .connection = c->number, .direction = direction, .has_time = true, .time = p->time, .bytes = bytes};
+    return (struct chunk){.connection = c->number,
+                          .direction = direction,
+                          .has_time = true,
+                          .time = p->time,
+                          .ends = &c->ends,
+                          .bytes = bytes};
 }
 
 /* Held data whose turn has come, or that has waited too long. */
@@ -284,7 +292,9 @@ enum source_rc packets_next(struct packets *p, struct chunk *chunk, const char *
             return p->truncated ? (*problem = pcap_geterr(p->pcap), SOURCE_FAILED) : SOURCE_END;
         if (p->draining != NULL && drain(p, chunk))
             return SOURCE_CHUNK;
-        if (p->draining != NULL && p->draining->flows[p->direction].ended) {
+        if (p->draining != NULL && p->draining->flows[p->direction].ended &&
+            !p->draining->flows[p->direction].end_given) {
+            p->draining->flows[p->direction].end_given = true;
             *chunk = make_chunk(p, p->draining, p->direction, SLICE_EMPTY);
             chunk->end = true;
             p->draining = NULL;

@@ -1,5 +1,6 @@
 /* print.c: events on their way out. */
 #include "server/decode/print.h"
+#include "base/time_text.h"
 #include "codec/utf8.h"
 #include "server/decode/pack.h"
 #include <midge/base64.h>
@@ -92,8 +93,38 @@ static struct codec_value with_origin(const struct codec_value *event, const str
         codec_value_text(o->direction == CODEC_FROM_DIALER ? SLICE_LIT("dialer") : SLICE_LIT("acceptor"))};
     if (o->has_time)
         members[n++] = (struct codec_member){SLICE_LIT("time"), codec_value_number(o->time)};
+    if (o->ends != NULL) {
+        members[n++] =
+            (struct codec_member){SLICE_LIT("dialer"), codec_value_text(slice_str(o->ends->dialer))};
+        members[n++] =
+            (struct codec_member){SLICE_LIT("acceptor"), codec_value_text(slice_str(o->ends->acceptor))};
+    }
     v.object.items = members;
     v.object.count = n;
+    return v;
+}
+
+/* Cuts the event's payload to the limit, and adds how many bytes that has omitted. */
+static struct codec_value with_limit(const struct codec_value *event, size_t limit,
+                                     struct codec_member *members)
+{
+    struct codec_value v = *event;
+    v.object.items = memcpy(members, event->object.items, v.object.count * sizeof(*members));
+    for (size_t i = 0; i < event->object.count; i++) {
+        slice *text = &members[i].value.text;
+        bool is_payload = slice_eq_str(members[i].key, "payload") || slice_eq_str(members[i].key, "data");
+        if (!is_payload || members[i].value.type != CODEC_VALUE_TEXT || text->len <= limit)
+            continue;
+        size_t kept = limit;
+        if (utf8_valid(*text)) { /* Half a character would turn the text into base64. */
+            while ((text->ptr[kept] & 0xc0) == 0x80)
+                kept--;
+        }
+        members[v.object.count++] =
+            (struct codec_member){SLICE_LIT("omitted"), codec_value_number(text->len - kept)};
+        text->len = kept;
+        break;
+    }
     return v;
 }
 
@@ -128,8 +159,8 @@ static void write_quoted(struct codec_out *out, slice key, slice text)
         codec_base64_encode(text, CODEC_BASE64_STD, at);
 }
 
-/* For the eye: who spoke, the verb, then key=value. */
-static void write_text(struct printer *p, const struct codec_value *v, const struct origin *o)
+/* For the eye: who spoke, the verb, then key=value. Only a mark names the acceptor, which seldom differs. */
+static void write_text(struct printer *p, const struct codec_value *v, const struct origin *o, bool is_mark)
 {
     struct codec_out *out = &p->buffer;
     if (!o->single) {
@@ -159,24 +190,37 @@ static void write_text(struct printer *p, const struct codec_value *v, const str
         put(out, "=");
         codec_value_write_json(out, &m->value);
     }
+    if (o->ends != NULL) {
+        put(out, " dialer=");
+        put(out, o->ends->dialer);
+    }
+    if (o->ends != NULL && is_mark) {
+        put(out, " acceptor=");
+        put(out, o->ends->acceptor);
+    }
+    if (o->has_time) {
+        char text[TIME_TEXT_MAX];
+        put(out, " time=");
+        codec_out_put(out, time_text((int64_t)o->time, text));
+    }
     codec_out_byte(out, '\n');
 }
 
 /* ---- all ---- */
 
-bool printer_event(struct printer *p, const struct origin *o, const struct codec_event *e)
+enum { MEMBERS_MAX = 64 }; /* of an event with all that is added here */
+
+static bool print_value(struct printer *p, const struct origin *o, const struct codec_value *event,
+                        bool is_mark)
 {
-    struct codec_value event;
-    struct codec_member members[64];
-    if (!make_tree(p, e, &event))
-        return false;
+    struct codec_member members[MEMBERS_MAX];
     p->buffer.len = 0;
     p->events++;
     bool ok = true;
     if (p->format == FORMAT_TEXT) {
-        write_text(p, &event, o);
+        write_text(p, event, o, is_mark);
     } else {
-        struct codec_value v = with_origin(&event, o, members);
+        struct codec_value v = with_origin(event, o, members);
         if (p->format == FORMAT_JSON) {
             ok = codec_value_write_json(&p->buffer, &v);
             codec_out_byte(&p->buffer, '\n');
@@ -185,6 +229,28 @@ bool printer_event(struct printer *p, const struct origin *o, const struct codec
         }
     }
     return ok && codec_out_ok(&p->buffer) && fwrite(p->buffer.ptr, 1, p->buffer.len, p->out) == p->buffer.len;
+}
+
+bool printer_event(struct printer *p, const struct origin *o, const struct codec_event *e)
+{
+    struct codec_value event;
+    struct codec_member members[MEMBERS_MAX];
+    size_t limit = p->selection.max_payload;
+    if (p->selection.limits_payload && o->payload_at > 0 && o->payload_at >= limit)
+        return true;
+    if (!make_tree(p, e, &event))
+        return false;
+    if (p->selection.limits_payload)
+        event = with_limit(&event, limit - o->payload_at, members);
+    return print_value(p, o, &event, false);
+}
+
+bool printer_mark(struct printer *p, const struct origin *o, const char *name, uint64_t offset)
+{
+    struct codec_member members[] = {{SLICE_LIT("event"), codec_value_text(slice_str(name))},
+                                     {SLICE_LIT("offset"), codec_value_number(offset)}};
+    const struct codec_value mark = {.type = CODEC_VALUE_OBJECT, .object = {members, 2}};
+    return print_value(p, o, &mark, true);
 }
 
 void printer_problem(const struct printer *p, const struct origin *o, uint64_t offset, const char *what)

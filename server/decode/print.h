@@ -2,6 +2,7 @@
 #ifndef DECODE_PRINT_H
 #define DECODE_PRINT_H
 
+#include "server/decode/selection.h"
 #include <midge/event_data.h>
 #include <stdio.h>
 
@@ -20,6 +21,8 @@ struct origin {
     uint64_t time;
     const char
         *in; /* "ws", "raft": it came out of an event of that kind, and counts offsets from there; NULL */
+    const struct ends *ends; /* NULL: not known */
+    size_t payload_at;       /* of a piece of a payload: the bytes before it */
 };
 
 struct printer {
@@ -28,8 +31,9 @@ struct printer {
     const char *program; /* whose name stands before them */
     enum format format;
     bool color;
-    struct codec_out buffer; /* grows */
-    void *room;              /* for trees */
+    struct selection selection; /* the printer applies its limit, and the callers its filters */
+    struct codec_out buffer;    /* grows */
+    void *room;                 /* for trees */
     size_t room_size;
     uint64_t events;
 };
@@ -46,6 +50,9 @@ void printer_free(struct printer *p);
 
 /* false: out of memory, or the output cannot be written. */
 bool printer_event(struct printer *p, const struct origin *origin, const struct codec_event *event);
+
+/* Prints "OPEN" or "CLOSED" for a connection whose ends are known. Returns false like printer_event. */
+bool printer_mark(struct printer *p, const struct origin *origin, const char *name, uint64_t offset);
 
 /* A problem with a stream. */
 void printer_problem(const struct printer *p, const struct origin *origin, uint64_t offset, const char *what);

@@ -13,6 +13,12 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+union socket_address {
+    struct sockaddr any;
+    struct sockaddr_in v4;
+    struct sockaddr_in6 v6;
+};
+
 /* From one side to the other. */
 struct pipe {
     size_t begin, end;
@@ -32,7 +38,7 @@ struct relay {
     int listener;
     const struct relay_address *to;
     uint64_t accepted, limit;
-    relay_observer *observe;
+    const struct relay_observer *observe;
     void *context;
     size_t count;
     struct link *links[RELAY_CONNECTIONS];
@@ -63,11 +69,7 @@ static struct addrinfo *resolve(const struct relay_address *a, int family, int f
 static int listen_in(int family, const struct relay_address *a, unsigned *port, const char **problem)
 {
     struct addrinfo *list = resolve(a, family, AI_PASSIVE, problem);
-    union {
-        struct sockaddr any;
-        struct sockaddr_in v4;
-        struct sockaddr_in6 v6;
-    } bound = {0};
+    union socket_address bound = {0};
     socklen_t len = sizeof(bound);
     int fd = -1, on = 1, off = 0;
     for (struct addrinfo *i = list; i != NULL && fd < 0; i = i->ai_next) {
@@ -158,7 +160,7 @@ static bool read_side(struct relay *r, struct link *l, int d)
     slice bytes = slice_make(p->bytes + p->end, n > 0 ? (size_t)n : 0);
     p->end += bytes.len;
     p->closed = bytes.len == 0;
-    return r->observe(r->context, l->number, (enum codec_direction)d, bytes);
+    return r->observe->read(r->context, l->number, (enum codec_direction)d, bytes);
 }
 
 /* Writes what a side has said to the other. */
@@ -190,6 +192,32 @@ static short wanted(const struct link *l, int d)
     return (short)((may_read ? POLLIN : 0) | (must_write ? POLLOUT : 0));
 }
 
+/* Returns false if the peer has already gone. */
+static bool peer_text(int fd, char text[END_TEXT])
+{
+    union socket_address peer = {0};
+    socklen_t len = sizeof(peer);
+    uint8_t mapped[16] = {[10] = 0xff, 0xff};
+    if (getpeername(fd, &peer.any, &len) != 0)
+        return false;
+    if (peer.any.sa_family == AF_INET6) {
+        end_text(text, peer.v6.sin6_addr.s6_addr, ntohs(peer.v6.sin6_port));
+    } else {
+        memcpy(mapped + 12, &peer.v4.sin_addr, 4);
+        end_text(text, mapped, ntohs(peer.v4.sin_port));
+    }
+    return true;
+}
+
+/* Returns false if the observer says stop. */
+static bool announce(struct relay *r, const struct link *l)
+{
+    struct ends ends;
+    bool known = peer_text(l->fds[CODEC_FROM_DIALER], ends.dialer) &&
+                 peer_text(l->fds[CODEC_FROM_ACCEPTOR], ends.acceptor);
+    return !known || r->observe->opened(r->context, l->number, &ends);
+}
+
 /* false: the observer says stop. */
 static bool serve(struct relay *r, struct link *l, const struct pollfd *fds)
 {
@@ -201,6 +229,8 @@ static bool serve(struct relay *r, struct link *l, const struct pollfd *fds)
         l->connecting = false;
         if (error != 0)
             l->pipes[0].done = l->pipes[1].done = true;
+        else
+            ok = announce(r, l);
     }
     for (int d = 0; d < 2 && ok; d++) {
         if (!l->connecting && fds[d].revents & (POLLIN | POLLHUP | POLLERR) && !l->pipes[d].closed &&
@@ -239,7 +269,7 @@ static bool turn(struct relay *r)
 }
 
 bool relay_run(int listener, const struct relay_address *to, uint64_t limit,
-               const volatile sig_atomic_t *stop, relay_observer *observe, void *context,
+               const volatile sig_atomic_t *stop, const struct relay_observer *observe, void *context,
                const char **problem)
 {
     struct relay *r = calloc(1, sizeof(*r));

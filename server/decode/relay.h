@@ -7,14 +7,20 @@
 #ifndef DECODE_RELAY_H
 #define DECODE_RELAY_H
 
+#include "server/decode/ends.h"
 #include <midge/wire.h>
 #include <signal.h>
 
 #define RELAY_CONNECTIONS 256
 #define RELAY_BUFFER      (64u << 10)
 
-/* Bytes that were read of a side of a connection; none: that side has closed. false: stop. */
-typedef bool relay_observer(void *context, uint64_t connection, enum codec_direction direction, slice bytes);
+/* Each function returns false to stop the relay. */
+struct relay_observer {
+    /* The server has accepted the connection. The acceptor is that server, not the relay. */
+    bool (*opened)(void *context, uint64_t connection, const struct ends *ends);
+    /* Bytes that were read of a side of a connection; none: that side has closed. */
+    bool (*read)(void *context, uint64_t connection, enum codec_direction direction, slice bytes);
+};
 
 struct relay_address {
     const char *host; /* NULL: any */
@@ -30,7 +36,7 @@ int relay_listen(const struct relay_address *address, unsigned *port, const char
 /* Relays until *stop, or until `limit` connections (0: no limit) have come and gone. false: the observer said
  * stop, or *problem. */
 bool relay_run(int listener, const struct relay_address *to, uint64_t limit,
-               const volatile sig_atomic_t *stop, relay_observer *observe, void *context,
+               const volatile sig_atomic_t *stop, const struct relay_observer *observe, void *context,
                const char **problem);
 
 #endif

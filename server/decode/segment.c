@@ -77,6 +77,8 @@ static bool read_ipv4(slice *s, struct segment *seg)
     bool fragment = (bytes_u16be(s->ptr + 6) & 0x3fff) != 0;
     if (header < 20 || total < header || fragment)
         return false;
+    memset(seg->from.address + 10, 0xff, 2);
+    memset(seg->to.address + 10, 0xff, 2);
     memcpy(seg->from.address + 12, s->ptr + 12, 4);
     memcpy(seg->to.address + 12, s->ptr + 16, 4);
     trim(s, total);

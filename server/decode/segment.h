@@ -4,7 +4,7 @@
 
 #include <midge/slice.h>
 
-/* An end of a connection: 16 bytes of address (IPv4: the last four, the others 0), then the port. */
+/* An end of a connection: 16 bytes of address (IPv4: mapped, as ::ffff:1.2.3.4), then the port. */
 struct endpoint {
     uint8_t address[16];
     uint16_t port;

@@ -5,8 +5,11 @@
 
 struct session {
     uint64_t number;
-    uint64_t last; /* chunk that touched it last */
-    struct conversation *conversation;
+    uint64_t last;     /* chunk that touched it last */
+    uint64_t bytes[2]; /* that each side has sent */
+    bool closed[2];
+    struct ends *ends; /* NULL: not known. The conversation keeps the pointer, while sessions move. */
+    struct conversation *conversation; /* NULL: the connection is not selected */
 };
 
 struct sessions {
@@ -39,10 +42,17 @@ void sessions_set_mqtt_version(struct sessions *s, uint8_t version)
     s->rules.mqtt_version = version;
 }
 
+static void session_free(struct session *c)
+{
+    if (c->conversation != NULL)
+        conversation_free(c->conversation);
+    free(c->ends);
+}
+
 void sessions_free(struct sessions *s)
 {
     for (size_t i = 0; i < s->count; i++)
-        conversation_free(s->table[i].conversation);
+        session_free(&s->table[i]);
     free(s);
 }
 
@@ -51,50 +61,99 @@ size_t sessions_malformed(const struct sessions *s)
     return s->rules.malformed;
 }
 
-static bool forget(struct sessions *s, struct session *c)
+static void remove_session(struct sessions *s, struct session *c)
 {
-    bool ok = conversation_finish(c->conversation);
-    conversation_free(c->conversation);
+    session_free(c);
     *c = s->table[--s->count];
-    return ok;
+}
+
+/* Shows what the conversation has held back. */
+static bool finish(const struct session *c)
+{
+    return c->conversation == NULL || conversation_finish(c->conversation);
+}
+
+static struct origin origin_of(const struct sessions *s, const struct session *c, const struct chunk *chunk)
+{
+    return (struct origin){.single = s->rules.one,
+                           .connection = chunk->connection,
+                           .direction = chunk->direction,
+                           .has_time = chunk->has_time,
+                           .time = chunk->time,
+                           .ends = c->ends};
+}
+
+/* A filter of subjects leaves the marks out, because every event names its ends. */
+static bool mark(const struct sessions *s, const struct origin *origin, const char *name, uint64_t offset)
+{
+    struct printer *p = s->rules.printer;
+    return origin->ends == NULL || p->selection.subject_count > 0 || printer_mark(p, origin, name, offset);
+}
+
+/* Starts a session with its first chunk. Returns false if memory or the output fails. */
+static bool begin(struct sessions *s, struct session *c, const struct chunk *chunk)
+{
+    *c = (struct session){.number = chunk->connection};
+    if (!selection_has_connection(&s->rules.printer->selection, chunk->connection, chunk->ends))
+        return true;
+    if (chunk->ends != NULL) {
+        if ((c->ends = malloc(sizeof(*c->ends))) == NULL)
+            return false;
+        *c->ends = *chunk->ends;
+    }
+    struct origin origin = origin_of(s, c, chunk);
+    origin.direction = CODEC_FROM_DIALER;
+    c->conversation = conversation_new(&s->rules, false);
+    return c->conversation != NULL && mark(s, &origin, "OPEN", 0);
 }
 
 /* NULL: out of memory or output. */
-static struct session *find(struct sessions *s, uint64_t number)
+static struct session *find(struct sessions *s, const struct chunk *chunk)
 {
     struct session *oldest = s->table;
     for (size_t i = 0; i < s->count; i++) {
         struct session *c = &s->table[i];
-        if (c->number == number)
+        if (c->number == chunk->connection)
             return c;
         if (c->last < oldest->last)
             oldest = c;
     }
-    if (s->count == SESSION_MAX && !forget(s, oldest))
-        return NULL;
-    struct session *c = &s->table[s->count];
-    *c = (struct session){.number = number, .conversation = conversation_new(&s->rules, false)};
-    s->count += c->conversation != NULL;
-    return c->conversation == NULL ? NULL : c;
+    if (s->count == SESSION_MAX) {
+        if (!finish(oldest))
+            return NULL;
+        remove_session(s, oldest);
+    }
+    struct session *c = &s->table[s->count++];
+    return begin(s, c, chunk) ? c : NULL;
+}
+
+static bool take_bytes(struct session *c, const struct origin *origin, const struct chunk *chunk)
+{
+    c->bytes[chunk->direction] += chunk->bytes.len;
+    if ((chunk->missing != NULL || chunk->joined) &&
+        !conversation_gap(c->conversation, origin, chunk->missing))
+        return false;
+    return conversation_feed(c->conversation, origin, chunk->bytes);
 }
 
 bool sessions_feed(struct sessions *s, const struct chunk *chunk)
 {
-    struct session *c = find(s, chunk->connection);
+    struct session *c = find(s, chunk);
     if (c == NULL)
         return false;
-    struct origin origin = {s->rules.one,    chunk->connection, chunk->direction,
-                            chunk->has_time, chunk->time,       NULL};
+    struct origin origin = origin_of(s, c, chunk);
     c->last = ++s->chunks;
-    bool ok = true;
-    if (chunk->missing != NULL || chunk->joined)
-        ok = conversation_gap(c->conversation, &origin, chunk->missing);
-    ok = ok && conversation_feed(c->conversation, &origin, chunk->bytes);
-    bool both_closed = false;
-    if (chunk->end)
-        ok = conversation_close(c->conversation, chunk->direction, &both_closed) && ok;
-    if (both_closed)
-        ok = forget(s, c) && ok;
+    bool ok = c->conversation == NULL || take_bytes(c, &origin, chunk);
+    if (!chunk->end)
+        return ok;
+    c->closed[chunk->direction] = true;
+    if (c->conversation != NULL)
+        ok = conversation_close(c->conversation, chunk->direction) && ok;
+    if (c->closed[0] && c->closed[1]) /* What was held back comes before the last mark. */
+        ok = finish(c) && ok;
+    ok = ok && mark(s, &origin, "CLOSED", c->bytes[chunk->direction]);
+    if (c->closed[0] && c->closed[1])
+        remove_session(s, c);
     return ok;
 }
 
@@ -102,6 +161,6 @@ bool sessions_finish(struct sessions *s)
 {
     bool ok = true;
     for (size_t i = 0; i < s->count && ok; i++)
-        ok = conversation_finish(s->table[i].conversation);
+        ok = finish(&s->table[i]);
     return ok;
 }

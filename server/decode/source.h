@@ -7,6 +7,7 @@
 #ifndef DECODE_SOURCE_H
 #define DECODE_SOURCE_H
 
+#include "server/decode/ends.h"
 #include <midge/capture.h>
 #include <stdio.h>
 
@@ -14,7 +15,8 @@ struct chunk {
     uint64_t connection;
     enum codec_direction direction;
     bool has_time;
-    uint64_t time; /* nanoseconds since 1970 */
+    uint64_t time;           /* nanoseconds since 1970 */
+    const struct ends *ends; /* NULL: not known, or given with an earlier chunk of the connection */
     slice bytes;
     bool end;            /* nothing follows in this direction */
     const char *missing; /* bytes before these were not recorded: why; else NULL */
@@ -43,6 +45,9 @@ uint64_t source_offset(const struct source *s);
 bool source_is_raw(const struct source *s);
 /* The protocol that a capture names, or CODEC_NO_PROTOCOL. Known after the first chunk. */
 enum codec_protocol source_protocol(const struct source *s);
+
+/* Returns whether the next chunk may take any time to come, as from a pipe. */
+bool source_is_live(const struct source *s);
 
 /* Bytes read so far, and of all (0: not known). */
 uint64_t source_read_bytes(const struct source *s);

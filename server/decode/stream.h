@@ -39,13 +39,14 @@ struct search {
 };
 
 struct stream {
-    bool begun;       /* wire is made */
-    bool proxy;       /* it reads the PROXY header in front */
-    bool paused;      /* behind a request to upgrade: what follows depends on the answer */
-    bool closed;      /* by its side */
-    bool over;        /* closed, or malformed and skipped */
-    uint64_t base;    /* stream offset where the wire began */
-    uint64_t settled; /* wire.consumed behind the last event */
+    bool begun;        /* wire is made */
+    bool proxy;        /* it reads the PROXY header in front */
+    bool paused;       /* behind a request to upgrade: what follows depends on the answer */
+    bool over;         /* closed, or malformed and skipped */
+    bool hidden;       /* the last message was not selected, and neither are the pieces of its payload */
+    size_t payload_at; /* bytes of that payload which have come in pieces */
+    uint64_t base;     /* stream offset where the wire began */
+    uint64_t settled;  /* wire.consumed behind the last event */
     struct codec_wire wire;
     struct search search;
     struct bytes plain, packed;

@@ -11,7 +11,7 @@ decode() { "$build/midge-decode" "$@"; }
 start_capture() {
     local name=$1 to=$2
     shift 2
-    "$build/midge-capture" "$@" -f json -t "127.0.0.1:$to" "$work/$name.cap" >"$work/$name.live" 2>"$work/$name.err" &
+    "$build/midge-capture" "$@" -a -f json -t "127.0.0.1:$to" "$work/$name.cap" >"$work/$name.live" 2>"$work/$name.err" &
     pids+=($!)
     port=$(wait_for 'listening on port' "$work/$name.err" | sed 's/.* //')
 }
@@ -52,20 +52,49 @@ session() { # NAME SERVER_PORT
     local side
     for side in near far; do
         check "$name: printed live is what was recorded ($side)" live_is_recorded "$name-$side"
-        sed 's/,"time":[0-9]*//' "$work/$name-$side.live" | grep '"from":"dialer"' >"$work/$side.up"
-        sed 's/,"time":[0-9]*//' "$work/$name-$side.live" | grep '"from":"acceptor"' >"$work/$side.down"
+        sed 's/,"time":[0-9]*,"dialer":.*//' "$work/$name-$side.live" | grep '"from":"dialer"' >"$work/$side.up"
+        sed 's/,"time":[0-9]*,"dialer":.*//' "$work/$name-$side.live" | grep '"from":"acceptor"' >"$work/$side.down"
     done
     check "$name: all that the client said came through" cmp "$work/near.up" "$work/far.up"
     check "$name: all that the server said came through" cmp "$work/near.down" "$work/far.down"
     events "$name-near" | grep dialer | tr '\n' ' ' >"$work/said"
-    check "$name: the client's events" grep -q '^dialer CONNECT dialer SUB dialer PING dialer PUB dialer HPUB $' "$work/said"
+    check "$name: the client's events" grep -q '^dialer OPEN dialer CONNECT dialer SUB dialer PING dialer PUB dialer HPUB dialer CLOSED $' "$work/said"
     events "$name-near" | grep acceptor | grep -v PING | tr '\n' ' ' >"$work/said"
-    check "$name: the server's events" grep -q '^acceptor INFO acceptor PONG acceptor MSG acceptor HMSG $' "$work/said"
+    check "$name: the server's events" grep -q '^acceptor INFO acceptor PONG acceptor MSG acceptor HMSG acceptor CLOSED $' "$work/said"
 }
 
 start_server "$build/midge" "$work/midge.log" || finish
 midge=$port
 session midge "$midge"
+
+check 'a capture names the server' grep -q "\"acceptor\":\"127.0.0.1:$midge\"" <(decode -f json "$work/midge-far.cap")
+
+# ---- without --addresses, a capture has only the records that earlier releases read ----
+
+"$build/midge-capture" -q -n 1 -t "127.0.0.1:$midge" "$work/plain.cap" 2>"$work/plain.err" &
+pids+=($!)
+open_client 5 "$(wait_for 'listening on port' "$work/plain.err" | sed 's/.* //')"
+check 'plain: session' heard 5 '^INFO'
+exec 5>&-
+wait "${pids[-1]}"
+unset 'pids[-1]'
+check 'plain: no addresses' test "$(grep -c dialer "$work/plain.cap")" = 0
+
+# ---- output at once in a pipe ----
+
+mkfifo "$work/pipe"
+decode <"$work/pipe" >"$work/piped" &
+exec 5>"$work/pipe"
+say 5 'PUB a 2\r\nhi\r\n'
+check 'a raw stream is printed before its end' wait_for '^PUB' "$work/piped" >/dev/null
+exec 5>&-
+wait $!
+decode <"$work/pipe" >"$work/piped" &
+exec 5>"$work/pipe"
+cat tests/golden/wire/client.pcap >&5
+check 'and so are packets' wait_for 'CLOSED' "$work/piped" >/dev/null
+exec 5>&-
+wait $!
 
 # ---- a capture contains passwords ----
 

@@ -208,7 +208,7 @@ static size_t read_packets(const struct file *f, struct packet *packets, size_t 
     return n;
 }
 
-/* A packet file of these, decoded. Times are left out by the text format. */
+/* A packet file of these, decoded. */
 static size_t show_packets(const struct file *f, const struct packet *packets, size_t count, struct shown *s)
 {
     FILE *pcap = tmpfile();
@@ -229,7 +229,8 @@ static size_t show_packets(const struct file *f, const struct packet *packets, s
     return show_end(s);
 }
 
-/* Lines of one direction, in order: what directions say to each other depends on when packets come. */
+/* Lines of one direction, in order and without their times: what directions say to each other depends on when
+ * packets come. */
 static char *lines_of(const char *text, char mark)
 {
     char *out = calloc(1, strlen(text) + 1), *at = out;
@@ -237,6 +238,7 @@ static char *lines_of(const char *text, char mark)
         size_t n = (size_t)(strchr(line, '\n') - line) + 1;
         if (line[3] != mark)
             continue;
+        n = (size_t)(strstr(line, " time=") - line);
         memcpy(at, line, n);
         at += n;
     }
@@ -251,6 +253,15 @@ static void same_events(const char *a, const char *b)
         free(x);
         free(y);
     }
+}
+
+static size_t length_without_times(const char *text)
+{
+    char *up = lines_of(text, '>'), *down = lines_of(text, '<');
+    size_t len = strlen(up) + strlen(down);
+    free(up);
+    free(down);
+    return len;
 }
 
 #define PACKETS 200
@@ -294,7 +305,7 @@ static void test_packets(void)
         memcpy(shuffled, packets, lost * sizeof(*packets));
         memcpy(shuffled + lost, packets + lost + 1, (n - lost - 1) * sizeof(*packets));
         CU_ASSERT(show_packets(&f, shuffled, n - 1, &s) <= 1);
-        CU_ASSERT(s.len <= right.len);
+        CU_ASSERT(length_without_times(s.text) <= length_without_times(right.text));
         free(s.text);
     }
     free(right.text);
@@ -593,9 +604,78 @@ static void test_program(void)
     CU_ASSERT_PTR_NOT_NULL(strstr(out, "the capture ends inside a record"));
 }
 
+#define PCAP " tests/golden/wire/client.pcap"
+
+static void test_who_and_when(void)
+{
+    static char out[1 << 16], part[1 << 16];
+    CU_ASSERT_EQUAL(run(DECODE PCAP, out, sizeof(out)), 0);
+    CU_ASSERT(strncmp(out, "#1 > OPEN offset=0 dialer=127.0.0.1:", 36) == 0 &&
+              strstr(out, " acceptor=127.0.0.1:24500 time=20") != NULL);
+    CU_ASSERT(count(out, " OPEN ") == 1 && count(out, " > CLOSED ") == 1 &&
+              count(out, " dialer=") == count(out, "\n"));
+    static const char *const selected[] = {"1", ":24500", "127.0.0.1", "127.0.0.1:24500", "2 -c 1"};
+    static const char *const others[] = {"2", ":2450", "127.0.0.10", "::1", "[::1]:24500"};
+    for (size_t i = 0; i < sizeof(selected) / sizeof(selected[0]); i++) {
+        char command[512];
+        snprintf(command, sizeof(command), DECODE "-c %s" PCAP, selected[i]);
+        CU_ASSERT(run(command, part, sizeof(part)) == 0 && strcmp(part, out) == 0);
+        snprintf(command, sizeof(command), DECODE "-c '%s'" PCAP, others[i]);
+        CU_ASSERT(run(command, part, sizeof(part)) == 0 && part[0] == '\0');
+    }
+    CU_ASSERT_EQUAL(run(DECODE "-c host" PCAP " 2>&1", out, sizeof(out)), 1);
+    CU_ASSERT_EQUAL(run(DECODE "-s a..b" PCAP " 2>&1", out, sizeof(out)), 1);
+    CU_ASSERT_EQUAL(run(DECODE "--max-payload -1" PCAP " 2>&1", out, sizeof(out)), 1);
+}
+
+static void test_subjects_and_the_limit_for_payloads(void)
+{
+    char out[8192];
+    CU_ASSERT_EQUAL(
+        run("printf 'PING\\nSUB *.b 1\\nSUB c 2\\nPUB c 0\\n\\r\\nPUB a.b 4\\nx\\303\\244y\\r\\n' | " DECODE
+            "-s 'a.>' --max-payload 2",
+            out, sizeof(out)),
+        0);
+    CU_ASSERT_STRING_EQUAL(out, "SUB offset=5 subject=\"*.b\" sid=\"1\"\nPUB offset=33 subject=\"a.b\" "
+                                "size=4 payload=\"x\" omitted=3\n");
+    CU_ASSERT_EQUAL(run(DECODE "-s 'a.*' tests/golden/wire/ws-mqtt.cap", out, sizeof(out)), 0);
+    CU_ASSERT(count(out, "ws: PUBLISH") == 2 && count(out, "ws: SUBSCRIBE") == 1 && count(out, "\n") == 3);
+    /* The pieces of a large payload follow their message, and share its limit. */
+    CU_ASSERT_EQUAL(run("for s in a b; do printf \"PUB $s 3000000\\n%03000000d\\r\\n\" 0; done | " DECODE
+                        "-s b --max-payload 3",
+                        out, sizeof(out)),
+                    0);
+    CU_ASSERT(count(out, "\n") == 2 && count(out, "subject=\"b\"") == 1 &&
+              count(out, "payload=\"000\" omitted=") == 1);
+}
+
+static void test_tls_is_no_error(void)
+{
+    char out[4096];
+    stream_shows(SLICE_LIT("INFO {}\r\n\x16\3\3\0\1\n"), "INFO offset=0 json={}\n", 0);
+    stream_shows(SLICE_LIT("\x16\3\1\0\1\n"), "", 0);
+    stream_shows(SLICE_LIT("INFO {}\r\n\x16\4"), "INFO offset=0 json={}\n", 1);
+    stream_shows(SLICE_LIT("PUB a 2\r\n\x16\3\r\n"),
+                 "PUB offset=0 subject=\"a\" size=2 payload=\"\\u0016\\u0003\"\n", 0);
+    CU_ASSERT_EQUAL(run("printf '\\026\\003\\001' | " DECODE "-p mqtt 2>&1", out, sizeof(out)), 0);
+    CU_ASSERT_STRING_EQUAL(out,
+                           "midge-decode: offset 0: the connection is encrypted with TLS from here on\n");
+}
+
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_golden),  UNIT_TEST(test_encode_back),   UNIT_TEST(test_packets), UNIT_TEST(test_segments),
-    UNIT_TEST(test_streams), UNIT_TEST(test_proxy_alone),   UNIT_TEST(test_s2),      UNIT_TEST(test_frames),
-    UNIT_TEST(test_raft),    UNIT_TEST(test_large_payload), UNIT_TEST(test_program),
+    UNIT_TEST(test_golden),
+    UNIT_TEST(test_encode_back),
+    UNIT_TEST(test_packets),
+    UNIT_TEST(test_segments),
+    UNIT_TEST(test_streams),
+    UNIT_TEST(test_proxy_alone),
+    UNIT_TEST(test_s2),
+    UNIT_TEST(test_frames),
+    UNIT_TEST(test_raft),
+    UNIT_TEST(test_large_payload),
+    UNIT_TEST(test_program),
+    UNIT_TEST(test_who_and_when),
+    UNIT_TEST(test_subjects_and_the_limit_for_payloads),
+    UNIT_TEST(test_tls_is_no_error),
 };
 UNIT_MAIN("decode", tests)

@@ -79,6 +79,12 @@ static size_t count(const char *what)
     return n;
 }
 
+/* Counts the lines, without those that mark a connection's opening and end. */
+static size_t count_events(void)
+{
+    return count("\n") - count("\"OPEN\"") - count("\"CLOSED\"");
+}
+
 /* ---- every protocol, from every byte of a message on ---- */
 
 #define BYTES(s)                            \
@@ -110,7 +116,7 @@ static const struct sample {
 static void expect_messages(const struct sample *s, size_t messages)
 {
     size_t lines = s->protocol == CODEC_WS ? 2 * messages : messages; /* a frame, and what it carries */
-    bool right = count(s->event) == messages && count(JSON) == messages && count("\n") == lines;
+    bool right = count(s->event) == messages && count(JSON) == messages && count_events() == lines;
     CU_ASSERT(right);
     if (!right)
         printf("  sample %td gave\n%.600s\n", s - samples, shown);
@@ -164,7 +170,7 @@ static void test_one_message_before_the_close(void)
     put_packet(&r, ACK, SLICE_LIT("rest\r\nPUB a 1\r\nx\r\n"));
     put_packet(&r, FIN | ACK, SLICE_EMPTY);
     CU_ASSERT_EQUAL(decode(&r, CODEC_NO_PROTOCOL), 0);
-    CU_ASSERT(count("\n") == 1 && count("\"event\":\"PUB\",\"offset\":6,") == 1);
+    CU_ASSERT(count_events() == 1 && count("\"event\":\"PUB\",\"offset\":6,") == 1);
 }
 
 static void test_keep_alive_is_no_gap(void)
@@ -183,7 +189,7 @@ static void test_ping_does_not_settle_the_dialect(void)
     put_packet(&r, ACK, SLICE_LIT("PING\r\n"));
     put_packet(&r, ACK, SLICE_LIT("RMSG $G a 1\r\nx\r\n"));
     CU_ASSERT_EQUAL(decode(&r, CODEC_NO_PROTOCOL), 0);
-    CU_ASSERT(count("\n") == 2 && count("\"event\":\"RMSG\",\"offset\":6,") == 1);
+    CU_ASSERT(count_events() == 2 && count("\"event\":\"RMSG\",\"offset\":6,") == 1);
 }
 
 static void test_response_after_a_body_without_line_end(void)

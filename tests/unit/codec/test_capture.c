@@ -134,6 +134,7 @@ static void test_refused(void)
                 "midge\xa7version\1\xa8protocol\xa0\xa7started\xff"),
             CODEC_CAPTURE_BAD_HEADER);
     refuses(true, LIT("\x01"), CODEC_CAPTURE_BAD_RECORD);
+    refuses(true, LIT("\x80"), CODEC_CAPTURE_BAD_RECORD);
     refuses(false, LIT("\xda\x20\0"), CODEC_CAPTURE_TOO_LONG);
     refuses(true, LIT("\x93\1\1\1"), CODEC_CAPTURE_BAD_RECORD);
     refuses(true, LIT("\x94\1\1\2\xc4\0"), CODEC_CAPTURE_BAD_RECORD);
@@ -156,10 +157,19 @@ static void test_refused(void)
     CU_ASSERT_STRING_EQUAL(codec_capture_error_text(-1), "unknown error");
 }
 
+static void test_addresses_are_skipped(void)
+{
+    struct codec_capture parser = {.begun = true};
+    struct codec_capture_record record;
+    size_t need;
+    slice in = SLICE_LIT("\x81\xa6"
+                         "dialer\xa0\x94\1\7\0\xc4\1x");
+    CU_ASSERT_EQUAL(codec_capture_next(&parser, &in, &record, &need), CODEC_EVENT);
+    CU_ASSERT(record.connection == 7 && slice_eq_str(record.bytes, "x") && in.len == 0);
+}
+
 static const struct unit_test tests[] = {
-    UNIT_TEST(test_read),
-    UNIT_TEST(test_bytes_are_bin),
-    UNIT_TEST(test_long_record),
-    UNIT_TEST(test_refused),
+    UNIT_TEST(test_addresses_are_skipped), UNIT_TEST(test_read),    UNIT_TEST(test_bytes_are_bin),
+    UNIT_TEST(test_long_record),           UNIT_TEST(test_refused),
 };
 UNIT_MAIN("capture", tests)

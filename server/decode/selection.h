@@ -1,0 +1,33 @@
+/* selection.h: which events the user wants to see, and how much of their payloads.
+ *
+ * A zeroed selection shows everything. It points to the option texts, which must outlive it. One thread. */
+#ifndef DECODE_SELECTION_H
+#define DECODE_SELECTION_H
+
+#include "server/decode/ends.h"
+#include <midge/wire.h>
+
+#define SELECTION_MAX 64 /* subjects, and connections */
+
+struct selection {
+    slice subjects[SELECTION_MAX];
+    size_t subject_count;
+    const char *connections[SELECTION_MAX];
+    size_t connection_count;
+    bool limits_payload;
+    size_t max_payload;
+};
+
+/* Each adds an option's value. Returns false if it is malformed, or if there are too many. A connection is a
+ * number, an address, "ADDRESS:PORT" or ":PORT". */
+bool selection_add_subject(struct selection *s, const char *pattern);
+bool selection_add_connection(struct selection *s, const char *connection);
+
+/* `ends` is NULL if the input does not name them. */
+bool selection_has_connection(const struct selection *s, uint64_t number, const struct ends *ends);
+
+/* Returns whether the event passes the filter of subjects. With such a filter, only messages and
+ * subscriptions pass. MQTT's topics and filters count as the subjects that the server makes of them. */
+bool selection_has_event(const struct selection *s, const struct codec_event *e);
+
+#endif
