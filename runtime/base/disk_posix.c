@@ -3,6 +3,7 @@
 #include "base/blocking.h"
 #include "base/container_of.h"
 #include "base/open_directory.h"
+#include "base/refusal.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -64,7 +65,7 @@ static int posix_open(struct disk *d, const char *path, int flags, struct disk_f
     if (f->fd < 0) {
         int err = errno;
         free(f);
-        return -err;
+        return refusal_note(-err, path);
     }
     if (flags & DISK_DIRECT) /* where that is refused the cache is used */
         (void)fcntl(f->fd, F_SETFL, O_DIRECT);
@@ -285,7 +286,7 @@ static int posix_stat(struct disk *d, const char *path, struct disk_stat *out)
     blocking_call("stat");
     (void)d;
     struct stat st;
-    int rc = fill_stat(stat(path, &st), &st, out);
+    int rc = refusal_note(fill_stat(stat(path, &st), &st, out), path);
     if (rc == 0 && out->is_dir) {
         uint64_t birth = birth_ns(path);
         out->identity = birth != 0 ? birth : (uint64_t)st.st_ino;
@@ -297,28 +298,28 @@ static int posix_rename(struct disk *d, const char *from, const char *to)
 {
     blocking_call("rename");
     (void)d;
-    return result(rename(from, to));
+    return refusal_note(result(rename(from, to)), to);
 }
 
 static int posix_unlink(struct disk *d, const char *path)
 {
     blocking_call("unlink");
     (void)d;
-    return result(unlink(path));
+    return refusal_note(result(unlink(path)), path);
 }
 
 static int posix_mkdir(struct disk *d, const char *path)
 {
     blocking_call("mkdir");
     (void)d;
-    return result(mkdir(path, 0700));
+    return refusal_note(result(mkdir(path, 0700)), path);
 }
 
 static int posix_rmdir(struct disk *d, const char *path)
 {
     blocking_call("rmdir");
     (void)d;
-    return result(rmdir(path));
+    return refusal_note(result(rmdir(path)), path);
 }
 
 static bool entry_is_dir(DIR *dir, const struct dirent *e)
@@ -345,7 +346,7 @@ static int posix_list(struct disk *d, const char *path, disk_list_fn fn, void *c
     (void)d;
     DIR *dir = open_directory(path);
     if (dir == NULL)
-        return -errno;
+        return refusal_note(-errno, path);
     int rc = 0;
     for (;;) {
         errno = 0;
@@ -369,7 +370,7 @@ static int posix_sync_dir(struct disk *d, const char *path)
     (void)d;
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
-        return -errno;
+        return refusal_note(-errno, path);
     int rc = result(fsync(fd));
     close(fd);
     /* Some network and shared file systems cannot sync a directory. They offer nothing stronger. */

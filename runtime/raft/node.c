@@ -3,6 +3,7 @@
 
 #include "base/sync_exemption.h"
 #include "store/room.h"
+#include "store/storage_hold.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -770,6 +771,9 @@ static int open_files(struct raft_files *f, const struct raft_node_config *c, bo
     struct storage_port *port = c->opening_port != NULL ? c->opening_port : c->port;
     if (port == NULL)
         return raft_files_open(f, c->disk, c->dir, c->group, fresh);
+    const int held = storage_hold_error(storage_of(port), c->dir);
+    if (held != 0)
+        return held;
     storage_await_edits(storage_of(port), c->dir);
     bool has_edits = storage_has_edits(storage_of(port), c->dir);
     uint32_t block;

@@ -1,5 +1,7 @@
 #include "store/files.h"
 
+#include "base/refusal.h"
+
 #include "base/sync_exemption.h"
 
 #include <errno.h>
@@ -375,6 +377,7 @@ static enum store_rc remove_tree(struct disk *d, const char *dir, unsigned depth
     enum store_rc rc = files_list_dir(d, dir, &l);
     if (rc == STORE_NOT_FOUND)
         return STORE_OK;
+    enum store_rc refused = STORE_OK; /* Another program's file must not keep the server's own from going. */
     for (size_t i = 0; rc == STORE_OK && i < l.count; i++) {
         char path[DISK_PATH_MAX];
         if (!files_path(path, dir, l.names[i]) || depth == DEPTH_MAX)
@@ -383,9 +386,11 @@ static enum store_rc remove_tree(struct disk *d, const char *dir, unsigned depth
             rc = remove_tree(d, path, depth + 1);
         else
             rc = files_rc(disk_unlink(d, path));
-        rc = rc == STORE_NOT_FOUND ? STORE_OK : rc;
+        refused = refusal_is(files_errno(rc)) ? rc : refused;
+        rc = rc == STORE_NOT_FOUND || rc == refused ? STORE_OK : rc;
     }
     files_free_list(&l);
+    rc = rc == STORE_OK ? refused : rc;
     return rc == STORE_OK ? files_rc(disk_rmdir(d, dir)) : rc;
 }
 

@@ -217,7 +217,7 @@ static size_t next_entry(struct leftover *l, slice s, const struct hash_key *key
     return n > 0 || l->searches++ >= SEARCHES_MAX ? n : correct_entry(l, l->bytes.len - s.len, key, e);
 }
 
-static int add_edit(struct journal *j, const struct journal_entry *e)
+int journal_append_edit(struct journal *j, const struct journal_entry *e)
 {
     if (j->edit_count == j->edit_cap) {
         size_t cap = j->edit_cap == 0 ? 256 : j->edit_cap * 2;
@@ -270,7 +270,7 @@ static int read_past_damage(struct journal *j, const struct leftover *l, slice s
         if (n > 0 && (e.kind == JOURNAL_MKDIR || e.kind == JOURNAL_VOID))
             drop_claims(j, e.path, e.block);
         if (n > 0 && j->edit_count > 0 && (e.kind == JOURNAL_MKDIR || e.kind == JOURNAL_FORGET))
-            rc = add_edit(j, &(struct journal_entry){.kind = JOURNAL_FORGET, .path = e.path});
+            rc = journal_append_edit(j, &(struct journal_entry){.kind = JOURNAL_FORGET, .path = e.path});
         s = slice_from(s, n > 0 ? n : 1);
     }
     return rc;
@@ -285,7 +285,8 @@ static int read_void(struct journal *j, const struct journal_entry *e)
     if (e->block == VOID_OLDEST && number > j->stale_below && number <= j->generation)
         j->stale_below = number;
     return e->block == VOID_BASIS && path.len > 0
-               ? add_edit(j, &(struct journal_entry){.kind = JOURNAL_BASIS, .path = path, .offset = number})
+               ? journal_append_edit(
+                     j, &(struct journal_entry){.kind = JOURNAL_BASIS, .path = path, .offset = number})
                : 0;
 }
 
@@ -299,7 +300,7 @@ static int read_entries(struct journal *j, size_t index, slice s, const struct h
             drop_claims(j, e.path, e.block);
         rc = e.kind == JOURNAL_VOID    ? read_void(j, &e)
              : e.kind == JOURNAL_BYTES ? add_claim(j, index, &e)
-                                       : add_edit(j, &e);
+                                       : journal_append_edit(j, &e);
         if (!e.continued)
             whole = j->edit_count;
     }

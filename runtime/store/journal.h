@@ -98,6 +98,8 @@ int journal_end_reuse(struct journal *);
 /* Returns the edits that a crash has left, in order, and sets *count. They are valid until journal_replayed.
  */
 const struct journal_entry *journal_edits(const struct journal *, size_t *count);
+/* Appends an edit to those. Its memory must stay valid as long as theirs is used. */
+int journal_append_edit(struct journal *, const struct journal_entry *);
 /* Replaces the segments with those edits by synced copies. The page cache may show a group whose fsync failed
  * or never ran, and a power cut during its replay would leave torn files and nothing to repair them. */
 int journal_secure_edits(struct journal *);

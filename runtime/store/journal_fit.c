@@ -2,6 +2,7 @@
 #include "store/journal_fit_private.h"
 
 #include "store/files.h"
+#include "store/storage_private.h"
 
 #include <stdio.h>
 
@@ -41,26 +42,29 @@ bool fit_full_path(struct fit *f, slice dir, const char *name, char out[DISK_PAT
 }
 
 /* The replay may repair a file that has an unreadable sector, so only other errors end the start. */
-static int note_result(struct fit *f, int rc)
+static int note_result(struct fit *f, slice dir, int rc)
 {
     rc = rc == -ENOTDIR ? -ENOENT : rc;
-    if (rc == -ENOMEM || rc == -EMFILE || rc == -ENFILE || rc == -EACCES)
+    if (rc == -ENOMEM || rc == -EMFILE || rc == -ENFILE)
         f->rc = rc;
+    if (rc == -EACCES && f->rc == 0)
+        f->rc = storage_hold(f->q->storage, f->counts, dir, rc);
     return rc;
 }
 
 int fit_read(struct fit *f, slice dir, const char *name, struct byte_buf *out)
 {
     char path[DISK_PATH_MAX];
-    return note_result(f, fit_full_path(f, dir, name, path)
-                              ? files_errno(files_read(f->q->disk, path, READ_MAX, out))
-                              : -ENAMETOOLONG);
+    return note_result(f, dir,
+                       fit_full_path(f, dir, name, path)
+                           ? files_errno(files_read(f->q->disk, path, READ_MAX, out))
+                           : -ENAMETOOLONG);
 }
 
 int fit_stat(struct fit *f, slice dir, const char *name, struct disk_stat *out)
 {
     char path[DISK_PATH_MAX];
-    return note_result(f,
+    return note_result(f, dir,
                        fit_full_path(f, dir, name, path) ? disk_stat(f->q->disk, path, out) : -ENAMETOOLONG);
 }
 
@@ -172,7 +176,7 @@ static void judge(struct fit *f, struct fit_path *dir, bool trusts_times, bool *
         fit_judge_meta, fit_judge_consumer_log, fit_judge_group, fit_judge_block_list, fit_judge_blocks};
     for (size_t i = 0; f->rc == 0 && i < sizeof judges / sizeof judges[0]; i++) {
         struct verdict v = {0};
-        if (!judges[i](f, dir, &v))
+        if (!judges[i](f, dir, &v) || storage_find_hold(f->q->storage, dir->item.key) != NULL)
             continue;
         *has_doubt |= v.is_by_time;
         if (trusts_times || !v.is_by_time) {

@@ -15,6 +15,8 @@
 
 #include "store/journal.h"
 
+struct storage;
+
 enum misfit_kind {
     MISFIT_LATER,      /* The files are later than the journal. */
     MISFIT_OTHER,      /* The files are a version that the journal has never seen, from before or after it. */
@@ -40,6 +42,8 @@ struct fit_question {
     const char *witness; /* NULL, or a file below `dir` that is older than the journal's groups */
     int64_t ended;       /* the latest time at which the journal can have been written, in ns */
     struct journal *journal;
+    struct storage
+        *storage; /* holds a directory that may not be read (storage_hold.h), which gets no verdict */
 };
 
 /* Finds the misfits. For the entries that must be skipped, it clears counts[i] of journal_edits, and drops

@@ -55,7 +55,7 @@ static struct storage_job *queue_take(struct job_queue *q)
 
 void storage_warn(const struct storage *st, const char *fmt, ...)
 {
-    char line[1024];
+    char line[STORAGE_LINE_MAX + 128];
     va_list args;
     va_start(args, fmt);
     vsnprintf(line, sizeof line, fmt, args);
@@ -88,6 +88,7 @@ int storage_open(const struct storage_options *opt, struct storage **out)
     if (rc < 0) {
         if (st->journal != NULL)
             journal_close(st->journal, false);
+        storage_free_holds(st);
         free(st->dir);
         free(st);
         return rc;
@@ -173,6 +174,7 @@ int storage_close(struct storage *st)
     pthread_mutex_destroy(&st->edit_lock);
     pthread_mutex_destroy(&st->claim_lock);
     pthread_mutex_destroy(&st->lock);
+    storage_free_holds(st);
     free(st->dir);
     free(st);
     return rc < 0 ? rc : closed;

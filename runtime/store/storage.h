@@ -56,6 +56,9 @@ struct storage_options {
     /* A file below `dir` that any other server deletes when it starts, or NULL. Without that file a start
      * skips the edits of the directories that another server has changed (storage_foreign.c). */
     const char *witness;
+    /* A file below `dir` for the edits that a start cannot repeat (storage_hold.h). With NULL such a start
+     * fails. */
+    const char *holds;
     /* If set, a start compares the journal with the files (journal_fit.h). Before it skips anything, it calls
      * this with the misfits and the size of the journal. The function creates a directory for a copy of the
      * journal and writes its path, or leaves `dir` empty if no copy is wanted. Returns 0 or -errno. */

@@ -149,36 +149,54 @@ int storage_make_dir(struct disk *d, const char *path, uint64_t parents)
     return rc == -EEXIST ? 0 : rc;
 }
 
-/* Without its meta.inf a directory is no stream or consumer, whatever else a failure leaves of it. */
-/* NFS and FUSE keep a removed block under another name while the storage has it open. The remains of a stream
- * then get a hidden name, which the next such removal or the next start clears. Any other directory stays
- * owed, and a sync removes it. */
-static int remove_tree(struct disk *d, const char *path)
+/* Gives a directory a name that no asset can have. The next such removal beside it, or the next start, tries
+ * again to clear it. */
+static int hide_remains(struct disk *d, const char *path)
 {
     char hidden[DISK_PATH_MAX];
-    slice parent = storage_parent(slice_str(path));
-    int rc = files_errno(files_remove_tree(d, path));
-    if ((rc != -ENOTEMPTY && rc != -EBUSY) ||
-        !slice_eq_str(slice_from(parent, storage_parent(parent).len), "/streams"))
-        return rc;
+    const slice parent = storage_parent(slice_str(path));
     for (unsigned i = 0; i < REMAINS_MAX; i++) {
         int n = snprintf(hidden, sizeof hidden, "%.*s/.removed.%u", (int)parent.len, path, i);
         if (n < DISK_PATH_MAX && files_remove_tree(d, hidden) == STORE_OK)
             return disk_rename(d, path, hidden);
     }
-    return rc;
+    return -ENOTEMPTY;
+}
+
+/* Returns true if the directory has nothing that a later stream or consumer of its name could read. */
+static bool is_emptied(struct disk *d, const char *dir)
+{
+    struct files_list l = {0};
+    bool emptied = files_list_dir(d, dir, &l) == STORE_OK;
+    for (size_t i = 0; emptied && i < l.count; i++)
+        emptied = l.is_dir[i] && strcmp(l.names[i], "msgs") != 0 && strcmp(l.names[i], "obs") != 0;
+    files_free_list(&l);
+    return emptied;
+}
+
+/* Without its meta.inf a directory is no stream or consumer, whatever else a failure leaves of it.
+ *
+ * Some things cannot be removed: a file that NFS or FUSE keeps under another name while it is open, a
+ * directory of another user, or a mount point. The remains are then hidden. A mount point cannot be renamed,
+ * and stays empty. Anything else stays owed, and a sync removes it. */
+static int remove_directory(struct disk *d, const char *path)
+{
+    char meta[DISK_PATH_MAX];
+    int rc = files_path(meta, path, "meta.inf") ? disk_unlink(d, meta) : -ENAMETOOLONG;
+    if (rc == 0 || rc == -ENOENT)
+        rc = files_errno(files_remove_tree(d, path));
+    if (rc != -ENOTEMPTY && rc != -EBUSY && rc != -EACCES && rc != -EPERM)
+        return rc;
+    const int hidden = hide_remains(d, path);
+    return hidden == 0 ? 0 : hidden == -EBUSY && is_emptied(d, path) ? disk_sync_dir(d, path) : rc;
 }
 
 int storage_remove_path(struct disk *d, const char *path)
 {
-    char meta[DISK_PATH_MAX];
     struct disk_stat st;
     int rc = disk_stat(d, path, &st);
-    if (rc == 0 && !st.is_dir)
-        rc = disk_unlink(d, path);
-    else if (rc == 0 && files_path(meta, path, "meta.inf") &&
-             ((rc = disk_unlink(d, meta)) == 0 || rc == -ENOENT))
-        rc = remove_tree(d, path);
+    if (rc == 0)
+        rc = st.is_dir ? remove_directory(d, path) : disk_unlink(d, path);
     return rc == -ENOENT ? 0 : rc;
 }
 
@@ -195,6 +213,9 @@ bool storage_has_edits(struct storage *st, const char *path)
 
 int storage_settle_edits(struct storage_port *p, const char *path)
 {
+    int held = storage_hold_error(p->storage, path);
+    if (held != 0)
+        return held;
     storage_await_edits(p->storage, path);
     struct storage_job job = {.forget = path};
     return storage_has_edits(p->storage, path) ? storage_run_job(p, &job) : 0;
@@ -315,6 +336,11 @@ int storage_catch_up_names(const struct storage_file *f)
 /* The new directory cancels the old one's edits in the journal, its removal among them. */
 int storage_edits_begin(struct storage *st, const struct storage_edits *l)
 {
+    for (size_t i = 0; st->hold_count > 0 && i < l->count; i++) {
+        int held = storage_hold_error(st, path_of(&l->items[i]));
+        if (held != 0)
+            return held;
+    }
     if (l->error != 0 || l->count == 0 || l->items[0].kind != JOURNAL_MKDIR)
         return l->error;
     slice path = l->items[0].path;
@@ -467,7 +493,8 @@ int storage_edits_without_journal(struct storage *st, struct storage_job *j, int
 {
     const struct storage_edits *l = &j->edits;
     bool has_edits = false;
-    if (!only_removes(l) || (j->write_count > 0 && !files_full(files_rc(rc))))
+    if (!only_removes(l) || storage_hold_error(st, path_of(&l->items[0])) != 0 ||
+        (j->write_count > 0 && !files_full(files_rc(rc))))
         return rc;
     for (size_t i = 0; i < l->count; i++)
         has_edits |= storage_has_edits(st, path_of(&l->items[i]));

@@ -4,6 +4,7 @@
  *   storage_files.c   the files they write, which of them are synced, and when the journal may forget
  *   storage_edit.c    small files and names that change through the journal
  *   storage_replay.c  the edits that a crash has left in the journal
+ *   storage_hold.c    those of them that a start could not repeat
  *   storage_foreign.c the directories that another server has changed since
  *   journal_fit.c     the directories whose files are of another time than the journal
  *   storage_space.c   the space that is kept for freeing a full disk
@@ -15,6 +16,7 @@
 #define STORE_STORAGE_PRIVATE_H
 
 #include "base/table.h"
+#include "store/storage_hold.h"
 #include "store/storage_job.h"
 
 #include <pthread.h>
@@ -89,6 +91,8 @@ struct storage {
     struct storage_options opt;
     char *dir;
     enum storage_origin origin; /* constant after storage_open */
+    struct storage_hold *holds; /* likewise; each owns the text of its `dir` */
+    size_t hold_count;
     pthread_mutex_t lock;
     struct job_queue waiting;      /* under the lock */
     struct job_queue bulk;         /* under the lock: for storage_run_bulk */
@@ -129,6 +133,7 @@ struct storage {
     bool has_reserve;                /* that thread's */
 };
 
+enum { STORAGE_LINE_MAX = 1536 };
 __attribute__((format(printf, 2, 3))) void storage_warn(const struct storage *st, const char *fmt, ...);
 /* Deletes the reserve file. */
 void storage_drop_reserve(struct storage *st);
@@ -227,6 +232,20 @@ bool storage_empty_trash(struct storage *st);
 void storage_sync_inherited(struct storage *st);
 /* Fsyncs all files and directories below the journal's. Goes on after an error, and returns one. */
 int storage_sync_everything(struct storage *st);
+
+/* storage_hold.c. Paths are as the journal names them, and `counts` marks the edits that the start repeats.
+ */
+/* Reads the edits that an earlier start has kept, and appends them to the journal's. They point into `file`,
+ * which the caller frees in any case. */
+int storage_read_held_edits(struct storage *st, struct byte_buf *file);
+/* Takes the result of a call for the path. Returns 0 if that was a refusal and the path is held now.
+ * Otherwise returns the result, or -ENOMEM. */
+int storage_hold(struct storage *st, const bool *counts, slice path, int rc);
+const struct storage_hold *storage_find_hold(const struct storage *st, slice path);
+/* Durably replaces the file that had the bytes `before`, or removes it if nothing is held. `has_skipped` says
+ * that some edits do not count because they do not fit their files. */
+int storage_keep_held_edits(struct storage *st, const bool *counts, bool has_skipped, slice before);
+void storage_free_holds(struct storage *st);
 
 /* storage_replay.c */
 /* Repeats the edits of a leftover journal, and makes them durable. */

@@ -3,6 +3,7 @@
  * Only the edits that still count are repeated: a later one may have replaced the file, removed it or a
  * directory above it, or said that it is durable. Every file that gets bytes is replaced by a copy, because
  * the page cache may show bytes whose fsync has failed. A crash during the replay only repeats it. */
+#include "base/refusal.h"
 #include "store/files.h"
 #include "store/journal_basis.h"
 #include "store/journal_fit.h"
@@ -17,6 +18,7 @@ struct named {
     struct table_item item; /* first */
     bool cancels_tree;      /* seen from the journal's end: earlier edits at and below it do not count */
     bool renew;             /* it has got bytes in place */
+    int rc;                 /* of its sync */
     char path[];
 };
 
@@ -25,7 +27,6 @@ struct replay {
     struct table later;   /* the paths whose earlier edits do not count */
     struct table changed; /* the files and directories to sync */
     struct named *next;   /* to sync */
-    atomic_int rc;
 };
 
 /* Returns the path's item, which it adds if need be, or NULL on allocation failure. */
@@ -146,15 +147,29 @@ static void *next_changed(void *ctx)
 static void sync_changed(void *ctx, void *item)
 {
     struct replay *r = ctx;
-    const struct named *n = item;
+    struct named *n = item;
     struct disk *d = r->storage->opt.disk;
     char dir[DISK_PATH_MAX];
     bool is_file;
     snprintf(dir, sizeof dir, "%.*s", (int)storage_parent(n->item.key).len, n->path);
     int rc = n->renew ? files_errno(files_renew_or_sync(d, n->path, dir))
                       : storage_sync_path(d, n->path, &is_file);
-    if (rc < 0 && rc != -ENOENT)
-        atomic_store(&r->rc, rc);
+    n->rc = rc == -ENOENT ? 0 : rc;
+}
+
+static int sync_all_changed(struct replay *r, const bool *counts)
+{
+    struct storage *st = r->storage;
+    int rc = 0;
+    r->next = table_item_after(&r->changed, NULL);
+    storage_in_parallel(st, &(struct storage_calls){next_changed, sync_changed, r}, r->changed.count);
+    r->next = table_item_after(&r->changed, NULL);
+    for (struct named *n; rc == 0 && (n = next_changed(r)) != NULL;) {
+        slice path = slice_str(storage_relative(st, n->path));
+        if (storage_find_hold(st, path) == NULL) /* The call may have been another thread's. */
+            rc = storage_hold(st, counts, path, refusal_note(n->rc, n->path));
+    }
+    return rc;
 }
 
 /* Returns true if another server may have used the store since the crash. A copy without hidden files lacks
@@ -173,8 +188,11 @@ static int skip_misfits(struct storage *st, bool *counts)
 {
     char dir[DISK_PATH_MAX] = "";
     struct misfits found = {0};
-    struct fit_question q = {
-        .disk = st->opt.disk, .dir = st->dir, .witness = st->opt.witness, .journal = st->journal};
+    struct fit_question q = {.disk = st->opt.disk,
+                             .dir = st->dir,
+                             .witness = st->opt.witness,
+                             .journal = st->journal,
+                             .storage = st};
     int rc = storage_find_end(st, &q.ended);
     if (rc == 0)
         rc = journal_find_misfits(&q, counts, &found);
@@ -191,7 +209,8 @@ static int skip_misfits(struct storage *st, bool *counts)
 }
 
 /* Clears counts[i] for the edits that no longer apply to their files, and makes the journal fit for its
- * replay. A damaged journal has lost its end, so it is no proof against later files. */
+ * replay. A damaged journal has lost its end, so it is no proof against later files. Returns 1 if it has
+ * cleared any, 0 or -errno. */
 static int compare_with_files(struct storage *st, bool *counts)
 {
     size_t count;
@@ -208,10 +227,10 @@ static int compare_with_files(struct storage *st, bool *counts)
     }
     if (skipped == 0 && st->opt.set_aside != NULL && !is_damaged)
         skipped = skip_misfits(st, counts);
-    if (skipped < 0)
+    if (skipped != 0)
         return skipped;
     /* A copy would lose the mtime that a repetition of these checks needs. */
-    return may_be_foreign || skipped > 0 || st->opt.dry_run ? 0 : journal_secure_edits(st->journal);
+    return may_be_foreign || st->opt.dry_run ? 0 : journal_secure_edits(st->journal);
 }
 
 /* Returns true if an earlier edit of the same group creates the directory that edits[i] removes. The storage
@@ -241,35 +260,48 @@ static bool removes_other_directory(struct storage *st, const struct journal_ent
            !is_created_in_group(edits, i);
 }
 
-int storage_replay_edits(struct storage *st)
+/* `held` has the bytes of the file of held edits, which the journal's include by now. */
+static int replay(struct storage *st, slice held)
 {
     size_t count;
     const struct journal_entry *edits = journal_edits(st->journal, &count);
-    bool is_damaged = journal_was_damaged(st->journal);
-    st->origin = st->opt.origin;
-    if (!journal_follows_crash(st->journal))
-        return 0;
     struct replay r = {.storage = st};
     bool *counts = malloc((count + 1) * sizeof *counts);
     int rc = counts == NULL ? -ENOMEM : choose(&r, edits, count, counts);
-    if (rc == 0)
-        rc = compare_with_files(st, counts);
+    const int skipped = rc == 0 ? compare_with_files(st, counts) : rc;
+    rc = skipped < 0 ? skipped : 0;
     for (size_t i = 0; rc == 0 && st->opt.keep_directory != NULL && i < count; i++) {
         if (counts[i] && removes_other_directory(st, edits, i))
-            rc = st->opt.keep_directory(st->opt.set_aside_ctx, edits[i].path);
+            rc = storage_hold(st, counts, edits[i].path,
+                              st->opt.keep_directory(st->opt.set_aside_ctx, edits[i].path));
     }
-    for (size_t i = 0; rc == 0 && i < count; i++)
-        rc = counts[i] ? repeat(&r, &edits[i]) : 0;
-    r.next = rc == 0 ? table_item_after(&r.changed, NULL) : NULL;
-    storage_in_parallel(st, &(struct storage_calls){next_changed, sync_changed, &r}, r.changed.count);
+    for (size_t i = 0; rc == 0 && i < count; i++) {
+        if (counts[i] && storage_find_hold(st, edits[i].path) == NULL)
+            rc = storage_hold(st, counts, edits[i].path, repeat(&r, &edits[i]));
+    }
+    if (rc == 0)
+        rc = sync_all_changed(&r, counts);
     /* After a kill the edits that follow the damage are only in the page cache, and their segment is about to
      * go. */
-    if (rc == 0 && is_damaged && !st->opt.dry_run)
+    if (rc == 0 && journal_was_damaged(st->journal) && !st->opt.dry_run)
         rc = storage_sync_everything(st);
+    if (rc == 0)
+        rc = storage_keep_held_edits(st, counts, skipped > 0, held);
     free(counts);
     table_free_items(&r.later);
     table_free_items(&r.changed);
-    return rc < 0 ? rc : r.rc;
+    return rc;
+}
+
+int storage_replay_edits(struct storage *st)
+{
+    struct byte_buf held = {0};
+    st->origin = st->opt.origin;
+    int rc = storage_read_held_edits(st, &held);
+    if (rc == 0 && (journal_follows_crash(st->journal) || held.len > 0))
+        rc = replay(st, buf_view(&held));
+    buf_free(&held);
+    return rc;
 }
 
 size_t storage_count_new_stores(struct disk *d, const char *dir)

@@ -4,7 +4,9 @@
 #include "base/sync_exemption.h"
 #include "jetstream/config/metadata.h"
 #include "store/files.h"
+#include "store/journal_basis.h"
 #include "store/storage_edit.h"
+#include "store/storage_hold.h"
 
 #include <errno.h>
 #include <midge/subject.h>
@@ -54,7 +56,11 @@ static bool load_document(struct stored_account a, const char *dir, const struct
 {
     struct store_keys keys = a.root->keys;
     keys.info = a.name;
-    enum meta_fault fault = meta_read(a.root->disk, dir, key, check_sum, &keys, context, file);
+    const struct storage_hold *hold =
+        storage_hold_of(a.root->storage, dir); /* Its files may be out of date. */
+    *file = (struct meta_file){.fault_rc = hold != NULL ? files_rc(hold->error) : STORE_OK};
+    enum meta_fault fault =
+        hold != NULL ? META_UNREADABLE : meta_read(a.root->disk, dir, key, check_sum, &keys, context, file);
     log_fault(a.log, dir, check_sum ? "stream" : "consumer", fault, file);
     return fault == META_GOOD;
 }
@@ -233,6 +239,20 @@ static bool consumers_dir(struct stored_account a, slice stream, char name[JS_NA
     return root_path(a.root, obs, "%.*s/streams/%s/obs", ROOT_TEXT(a.name), name);
 }
 
+/* Takes the remains of deleted streams and consumers off a listing, by clearing their `is_dir`. The loader
+ * removes the hidden directories of streams. */
+static void skip_deleted(struct stored_account a, const char *dir, struct files_list *list)
+{
+    char path[DISK_PATH_MAX];
+    const bool has_consumers = slice_eq_str(path_name(slice_str(dir)), "obs");
+    for (size_t i = 0; i < list->count; i++) {
+        const struct storage_hold *h =
+            files_path(path, dir, list->names[i]) ? storage_hold_of(a.root->storage, path) : NULL;
+        if ((h != NULL && h->is_deleted) || (has_consumers && list->names[i][0] == '.'))
+            list->is_dir[i] = false;
+    }
+}
+
 struct found_consumer *stored_read_consumers(struct stored_account a, slice stream)
 {
     char obs[DISK_PATH_MAX], name[JS_NAME_MAX + 1];
@@ -242,6 +262,7 @@ struct found_consumer *stored_read_consumers(struct stored_account a, slice stre
         consumers_dir(a, stream, name, obs) ? files_list_dir(a.root->disk, obs, &list) : STORE_INVALID;
     if (a.unreadable != NULL)
         *a.unreadable |= files_trouble(rc);
+    skip_deleted(a, obs, &list);
     for (size_t i = 0; rc == STORE_OK && i < list.count; i++) {
         struct found_consumer *c = list.is_dir[i] ? stored_read_consumer(a, obs, name, list.names[i]) : NULL;
         if (c == NULL)
@@ -280,6 +301,8 @@ int64_t stored_created(struct stored_account a, slice stream, slice consumer)
 bool stored_list_dir(struct stored_account a, const char *dir, struct files_list *list)
 {
     enum store_rc rc = files_list_dir(a.root->disk, dir, list);
+    if (rc == STORE_OK)
+        skip_deleted(a, dir, list);
     if (rc == STORE_OK || (rc == STORE_NOT_FOUND && !disk_is_link(a.root->disk, dir)))
         return true;
     if (a.no_memory != NULL)

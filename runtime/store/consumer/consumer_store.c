@@ -4,6 +4,7 @@
 #include "store/consumer/state_log.h"
 #include "store/meta_file.h"
 #include "store/storage_job.h"
+#include "store/storage_hold.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -440,7 +441,8 @@ static enum store_rc open_dir(struct consumer_store *c, slice meta, char why[64]
     if (c->host.port == NULL)
         return open_files(c, meta, why);
     storage_await_edits(storage_of(c->host.port), c->dir);
-    int rc = disk_stat(c->host.disk, c->dir, &st);
+    int rc = storage_hold_error(storage_of(c->host.port), c->dir);
+    rc = rc == 0 ? disk_stat(c->host.disk, c->dir, &st) : rc;
     if (rc == 0 && storage_has_removal(storage_of(c->host.port), c->dir)) {
         /* The removal of an earlier consumer has failed, and its repetition would take this one's files. */
         rc = storage_settle_edits(c->host.port, c->dir);

@@ -4,6 +4,7 @@
 
 #include "store/file/notes_private.h"
 #include "store/meta_file.h"
+#include "store/storage_hold.h"
 
 #include <errno.h>
 #include <sodium.h>
@@ -272,6 +273,8 @@ static enum store_rc open_files(struct file_store *fs, slice meta)
     if (strlen(fs->dir) + 64 > DISK_PATH_MAX || fs->name_len == 0 || fs->name_len > 255)
         return STORE_INVALID;
     fs->encrypted = fs->keys.key.len > 0;
+    if (storage_hold_error(storage, fs->dir) != 0)
+        return files_rc(storage_hold_error(storage, fs->dir));
     storage_await_edits(storage, fs->dir);
     if (storage_has_removal(storage, fs->dir) && disk_stat(fs->host.disk, fs->dir, &st) != -ENOENT) {
         int settled = storage_settle_edits(fs->host.port, fs->dir);
