@@ -16,6 +16,7 @@ static enum {
     FAILED_FORGOTTEN, /* a snapshot does not say how many messages were refused */
     TOLD_EARLY,       /* a message goes out before others know of its delivery */
     NOT_LOOKED_AT,    /* a new leader removes nothing that consumers were done with before */
+    NOT_MEASURED,     /* A leader proposes an entry that other replicas cannot read. */
 } bug;
 
 static struct store_ops hasty; /* one set for all streams */
@@ -79,6 +80,17 @@ void __wrap_stream_check_interest(struct stream *s)
         __real_stream_check_interest(s);
 }
 
+__typeof__(entry_fits) __real_entry_fits, __wrap_entry_fits;
+bool __wrap_entry_fits(slice bytes, char why[ENTRY_WHY_MAX])
+{
+    return bug == NOT_MEASURED || __real_entry_fits(bytes, why);
+}
+
+static void test_not_measured(void)
+{
+    CU_ASSERT(sim_seeds_find_bug(&bug, NOT_MEASURED, SEEDS, group_sim_run));
+}
+
 static void test_not_synced(void)
 {
     CU_ASSERT(sim_seeds_find_bug(&bug, NOT_SYNCED, SEEDS, group_sim_run));
@@ -106,6 +118,6 @@ static void test_not_looked_at(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(test_not_synced), UNIT_TEST(test_deletes_ignored), UNIT_TEST(test_failed_forgotten),
-    UNIT_TEST(test_told_early), UNIT_TEST(test_not_looked_at),
+    UNIT_TEST(test_told_early), UNIT_TEST(test_not_looked_at),   UNIT_TEST(test_not_measured),
 };
 UNIT_MAIN("mistakes that the game of a replicated stream finds", tests)
