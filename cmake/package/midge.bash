@@ -4,9 +4,12 @@ _midge() {
     local all
     # This fails on a line for the server or for a tool that is no client command.
     if all=$("$1" completion next -- "${COMP_WORDS[@]:1:COMP_CWORD-1}" 2>/dev/null) && [[ $COMP_CWORD != 1 || $word != -* ]]; then
+        local files=yes
+        ! grep -qx -- - <<<"$all" || files=no # A lone dash says that a name belongs here.
+        all=$(grep -vx -- - <<<"$all")
         [[ $word == -* ]] || all=$(grep -v '^-' <<<"$all")
         mapfile -t COMPREPLY < <(compgen -W "$(grep -E '^[[:alnum:]_.-]+$' <<<"$all")" -- "$word")
-        [ ${#COMPREPLY[@]} -gt 0 ] || compopt -o default
+        [ ${#COMPREPLY[@]} -gt 0 ] || [ $files = no ] || compopt -o default
         return
     fi
     case $before in

@@ -6,6 +6,7 @@
 #include "server/cli/files.h"
 #include "server/cli/json.h"
 #include "server/cli/output.h"
+#include "server/cli/replaced.h"
 #include "server/cli/settings.h"
 
 #include <stdlib.h>
@@ -16,8 +17,6 @@
         "skip", FLAG_TEXT, "STREAM", NULL, "leave this stream out; may be repeated" \
     }
 
-#define USAGE_DELAY (5 * CLI_SECOND) /* until all servers have reported the room that a delete has freed */
-
 static const struct flag save_flags[] = {
     FLAG_SKIP,
     {"critical-warnings w", FLAG_SWITCH, NULL, NULL, NULL},
@@ -26,7 +25,9 @@ static const struct flag save_flags[] = {
 static const struct flag verify_flags[] = {FLAG_SKIP, FLAGS_END};
 static const struct flag replace_flags[] = {
     FLAG_SKIP,
-    {"replace", FLAG_SWITCH, NULL, NULL, "first delete the streams that have the names of the backup's"},
+    {"replace", FLAG_SWITCH, NULL, NULL, "replace the streams that have the names of the backup's"},
+    FLAG_KEEP,
+    FLAG_KEEP_IN,
     FLAG_FORCE,
     FLAGS_END,
 };
@@ -83,17 +84,17 @@ static slice describe(struct backup_totals t)
 
 static void refuse_failed_streams(void)
 {
-    slice names = SLICE_EMPTY;
+    struct json_list names = json_list_new();
     for (struct json_walk w = json_walk_of(failed_streams()); json_next(&w);) {
         if (!account_skips(w.key))
-            names = json_push(names, json_of_text(w.key));
+            json_list_add(&names, json_of_text(w.key));
     }
-    if (names.len > 0)
+    if (names.count > 0)
         cli_fail(
             CLI_FAILED,
             "nothing was backed up, because the server could not recover these streams (its log says why, "
             "and --skip goes on without one): %.*s",
-            CLI_S(json_get_list(names, "")));
+            CLI_S(json_get_list(json_list_end(&names), "")));
 }
 
 static struct account_streams list_account(void)
@@ -190,17 +191,17 @@ static void find_existing(struct account_streams all)
 /* The server sets the files of such a stream aside when it has received the backup. */
 static void refuse_replacing_failed(struct account_streams all)
 {
-    slice names = SLICE_EMPTY;
+    struct json_list names = json_list_new();
     for (struct json_walk w = json_walk_of(failed_streams()); json_next(&w);) {
         if (account_find(all, w.key) != NULL)
-            names = json_push(names, json_of_text(w.key));
+            json_list_add(&names, json_of_text(w.key));
     }
-    if (names.len > 0)
+    if (names.count > 0)
         cli_fail(
             CLI_FAILED,
             "nothing was restored, because the server has files of these streams that it could not recover "
             "(--skip keeps one, and --replace sets the others aside): %.*s",
-            CLI_S(json_get_list(names, "")));
+            CLI_S(json_get_list(json_list_end(&names), "")));
 }
 
 /* A broker creates its streams when it starts. One that has never had a message holds nothing to keep. */
@@ -248,19 +249,19 @@ static void refuse_existing(struct account_streams all)
     bool unfinished = false;
     for (size_t i = 0; i < all.count; i++)
         unfinished |= all.items[i].info.len == 0 || is_unused_by_mqtt(&all.items[i]);
-    slice names = SLICE_EMPTY;
+    struct json_list names = json_list_new();
     for (const struct account_stream *s = all.items; s < all.items + all.count; s++) {
         bool is_consumed = !slice_eq_str(json_get_text(s->config, "retention"), "limits") &&
                            json_get_int(s->info, "state.consumer_count") > 0;
         bool has_fewer = !is_consumed && json_get_int(s->info, "state.messages") < s->backup.totals.messages;
         if (s->info.len > 0 && !is_unused_by_mqtt(s) && (!is_restored(s) || (has_fewer && !unfinished)))
-            names = json_push(names, json_of_text(s->backup.name));
+            json_list_add(&names, json_of_text(s->backup.name));
     }
-    if (names.len > 0)
+    if (names.count > 0)
         cli_fail(CLI_FAILED,
                  "nothing was restored, because these streams exist (--skip keeps one, and --replace deletes "
                  "the others): %.*s",
-                 CLI_S(json_get_list(names, "")));
+                 CLI_S(json_get_list(json_list_end(&names), "")));
 }
 
 /* With a mistyped name, --replace would delete the stream that was to be kept. */
@@ -292,9 +293,9 @@ static void run_account_restore(void)
         choose_config(&all.items[i]);
         account_files_check(&all.items[i]);
     }
-    bool deleted = flag_on("replace") && account_delete_existing(all);
+    bool deleted = flag_on("replace") && account_delete_existing(all, operand(0));
     for (size_t i = 0; deleted && i < all.count; i++)
-        all.items[i].backup.room_expected_until = cli_now() + USAGE_DELAY;
+        all.items[i].backup.room_expected_until = cli_now() + BACKUP_USAGE_DELAY;
     refuse_existing(all);
     delete_unused(all);
     refuse_existing(all);
@@ -313,6 +314,7 @@ static void run_account_restore(void)
                        : cli_format("%lld messages", (long long)backup_restore(&s->backup, s->config, true)));
         cli_scope_end(outer);
     }
+    replaced_drop();
     output_line("Restored %zu streams from %s", restored, operand(0));
 }
 

@@ -52,9 +52,11 @@ bool account_skips(slice name);
  * streams. */
 const char *account_files_begin(const char *directory);
 /* Writes the records of the streams that have a `directory`, and replaces the earlier backup. An interruption
- * leaves one of the two whole. A stream that only the earlier one has is kept in another directory, with a
- * warning. `began` is a time as JSON. */
+ * leaves one of the two whole. A stream that the new one lacks or does not continue is kept in another
+ * directory, with a warning. `began` is a time as JSON. */
 void account_files_commit(const char *directory, struct account_streams, slice began);
+/* Removes a backup that this process has begun, with its directory. */
+void account_files_remove(const char *directory);
 /* Returns the backup's streams that are not skipped, after it has checked all but their archives. */
 struct account_streams account_files_open(const char *directory);
 /* Checks a stream's archive. */
@@ -63,8 +65,8 @@ void account_files_check(struct account_stream *);
 /* ==== account_replace.c */
 
 /* Deletes the streams that have an `info`, unless a restore is known to fail. Returns whether there were any.
- * The backups must be checked. */
-bool account_delete_existing(struct account_streams);
+ * The backups in `directory` must be checked. The old streams are kept as replaced.h says. */
+bool account_delete_existing(struct account_streams, const char *directory);
 
 /* ==== account_redrives.c
  *

@@ -5,24 +5,22 @@
  *   COMPLETE  It counts, and the earlier one is being removed.
  *   MOVING    Its streams are being moved up. Those in both places count.
  *
- * A client cannot tell a deleted stream from a lost one. So a stream that only the earlier backup has is
- * never removed, but moved to DIRECTORY.kept/TIME.
+ * A stream that the new backup lacks or does not continue is never removed (backup_earlier.h).
  */
 #include "base/make_path.h"
 #include "server/cli/account.h"
+#include "server/cli/backup_earlier.h"
 #include "server/cli/files.h"
 #include "server/cli/json.h"
 #include "server/cli/output.h"
+#include "server/cli/question.h"
 
-#include <stdlib.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #define WRITING  BACKUP_PARTIAL
 #define COMPLETE ".complete"
 #define MOVING   ".moving"
-#define KEPT     ".kept"
 #define RECORD   "account.json"
 
 enum { RECORD_MAX = 1 << 16, RECORD_VERSION = 1 };
@@ -98,47 +96,17 @@ static void advance(const char *directory, const char *from, const char *to)
     directory_sync(directory);
 }
 
-/* Moves a stream's backup to `kept`/TIME, and says so. Returns false with errno if it cannot. */
-static bool keep_in(const char *kept, const char *directory, const char *name, time_t when)
-{
-    char stamp[32];
-    const char *place;
-    do {
-        struct tm utc;
-        strftime(stamp, sizeof stamp, "%Y%m%dT%H%M%SZ", gmtime_r(&when, &utc));
-        place = path_in(kept, stamp);
-        when++;
-    } while (access(path_in(place, name), F_OK) == 0);
-    if (!make_path(place, 0700))
-        return false;
-    directory_sync(kept);
-    directory_sync(path_in(kept, ".."));
-    if (rename(path_in(directory, name), path_in(place, name)) != 0)
-        return false;
-    directory_sync(place);
-    cli_note("warning: the new backup lacks stream %s, so its earlier backup is kept in %s", name,
-             path_in(place, name));
-    return true;
-}
-
-/* The place is beside the directory, because the `nats` tool takes every entry in it for a stream. It is
- * inside only if the directory is a mount point, or its parent is closed to this user. */
 static void keep_dropped_streams(const char *directory)
 {
-    time_t now = time(NULL);
     for (const char **name = list_streams(directory); *name != NULL; name++) {
-        struct stat own, parent;
-        if (path_exists(path_in(path_in(directory, COMPLETE), *name)))
-            continue;
-        char *real = realpath(directory, NULL);
-        path_check(real != NULL, "read", directory);
-        const char *beside = cli_str(cli_format("%s" KEPT, real)), *above = path_in(real, "..");
-        free(real);
-        bool fits = stat(directory, &own) == 0 && stat(above, &parent) == 0 && own.st_dev == parent.st_dev &&
-                    access(above, R_OK) == 0;
-        path_check((fits && keep_in(beside, directory, *name, now)) ||
-                       keep_in(path_in(directory, KEPT), directory, *name, now),
-                   "keep", path_in(directory, *name));
+        struct arena *outer = cli_scope_begin();
+        const char *later = path_in(path_in(directory, COMPLETE), *name);
+        const char *lacks = path_exists(later) ? backup_lacks(backup_files_in(path_in(directory, *name)),
+                                                              backup_files_in(later))
+                                               : cli_str(cli_format("stream %s", *name));
+        if (lacks != NULL)
+            backup_keep_stream_of(directory, *name, lacks);
+        cli_scope_end(outer);
     }
 }
 
@@ -179,7 +147,7 @@ const char *account_files_begin(const char *directory)
         refuse_separate_backup(directory, *name);
     }
     if (*earlier != NULL)
-        output_confirm("replace the backup in %s", directory);
+        question_confirm("replace the backup in %s", directory);
     path_check(make_path(writing, 0700), "create", writing);
     remove_streams(writing);
     return writing;
@@ -204,6 +172,18 @@ void account_files_commit(const char *directory, struct account_streams all, sli
     directory_sync(path_in(directory, WRITING));
     advance(directory, WRITING, COMPLETE);
     finish_replacing(directory);
+}
+
+void account_files_remove(const char *directory)
+{
+    const char *writing = path_in(directory, WRITING);
+    finish_replacing(directory);
+    if (path_exists(writing)) {
+        remove_streams(writing);
+        path_check(rmdir(writing) == 0, "remove", writing);
+    }
+    remove_streams(directory);
+    path_check(rmdir(directory) == 0, "remove", directory);
 }
 
 /* ---- reading ---- */

@@ -6,16 +6,6 @@
 
 const struct flag account_info_flags[] = {FLAG_JSON, FLAGS_END};
 
-/* Returns an empty slice if the server does not offer the request to this user. */
-static slice optional(slice subject)
-{
-    struct nats_message m;
-    connection_expect_denial(true);
-    bool got = connection_request(subject, SLICE_EMPTY, SLICE_EMPTY, &m, connection_deadline());
-    connection_expect_denial(false);
-    return got && m.status == 0 && json_is_object(m.payload) ? m.payload : SLICE_EMPTY;
-}
-
 static void print_use(const char *label, slice use, const char *member, const char *limit,
                       slice (*text_of)(int64_t))
 {
@@ -37,8 +27,8 @@ static void print_tier(slice use)
 void run_account_info(void)
 {
     connection_info();
-    slice user = json_get(optional(SLICE_LIT("$SYS.REQ.USER.INFO")), "data");
-    slice js = json_set(optional(api_subject(SLICE_LIT("INFO"))), "type", SLICE_EMPTY);
+    slice user = json_get(api_optional(SLICE_LIT("$SYS.REQ.USER.INFO"), SLICE_EMPTY), "data");
+    slice js = json_set(api_optional(api_subject(SLICE_LIT("INFO")), SLICE_EMPTY), "type", SLICE_EMPTY);
     const struct codec_info *server = connection_info();
     bool has_jetstream = json_get(js, "streams").len > 0 && api_error(js) == 0;
     if (flag_on("json")) {

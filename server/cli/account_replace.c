@@ -4,6 +4,8 @@
 #include "server/cli/api.h"
 #include "server/cli/json.h"
 #include "server/cli/output.h"
+#include "server/cli/question.h"
+#include "server/cli/replaced.h"
 
 #define UNCHANGED "no stream was deleted"
 
@@ -78,11 +80,14 @@ static void check_limits(const struct account_stream *s, slice account)
 }
 
 /* All are deleted before the first restore, because deleting a copy deletes its consumer on the origin. */
-bool account_delete_existing(struct account_streams all)
+bool account_delete_existing(struct account_streams all, const char *directory)
 {
     size_t count = 0;
-    for (size_t i = 0; i < all.count; i++)
+    int64_t messages = 0;
+    for (size_t i = 0; i < all.count; i++) {
         count += all.items[i].info.len > 0;
+        messages = api_sum(messages, json_get_int(all.items[i].info, "state.messages"));
+    }
     if (count == 0)
         return false;
     slice account = account_info();
@@ -94,12 +99,15 @@ bool account_delete_existing(struct account_streams all)
         cli_scope_end(outer);
     }
     cli_add_to_failure(NULL);
-    output_confirm("delete %zu streams with their messages and consumers", count);
+    question_confirm("delete %zu streams with their %lld messages and their consumers", count,
+                     (long long)messages);
+    replaced_save(all, directory, true);
     for (struct account_stream *s = all.items; s < all.items + all.count; s++) {
         if (s->info.len == 0)
             continue;
         api_call(cli_format("stream %s", s->name), cli_format("STREAM.DELETE.%s", s->name), SLICE_EMPTY);
-        cli_add_to_failure("streams have been deleted, so remove the cause and restore again");
+        cli_add_to_failure(
+            replaced_are_kept() ? NULL : "streams have been deleted, so remove the cause and restore again");
         output_line("Deleted stream %s", s->name);
         output_flush();
         s->info = SLICE_EMPTY;

@@ -3,6 +3,7 @@
 #include "server/cli/declare/config.h"
 #include "server/cli/json.h"
 #include "server/cli/output.h"
+#include "server/cli/question.h"
 #include "server/cli/settings.h"
 
 #include <midge/headers.h>
@@ -83,6 +84,16 @@ slice api_try(slice suffix, slice body)
 slice api_try_through_outage(slice suffix, slice body)
 {
     return exchange(suffix, body, settings_get()->timeout + CONNECTION_OUTAGE_MAX, true);
+}
+
+slice api_optional(slice subject, slice body)
+{
+    struct nats_message m;
+    connection_info();
+    connection_expect_denial(true);
+    bool got = connection_request(subject, SLICE_EMPTY, body, &m, connection_deadline());
+    connection_expect_denial(false);
+    return got && m.status == 0 && json_is_object(m.payload) ? m.payload : SLICE_EMPTY;
 }
 
 int64_t api_error(slice reply)
@@ -180,6 +191,12 @@ slice api_publish(slice subject, slice headers, slice payload)
                      cli_format("the message to %.*s was refused", CLI_S(subject)));
 }
 
+bool api_is_single_server(void)
+{
+    return connection_info()->jetstream && connection_info()->cluster.len == 0 &&
+           strcmp(settings_get()->api_prefix, "$JS.API") == 0;
+}
+
 void api_print_cluster(slice info)
 {
     slice leader = json_get_text(info, "cluster.leader");
@@ -230,7 +247,7 @@ slice api_put_consumer(slice what, const char *stream, const char *name, slice c
 
 void api_check_unchanged(const char *stream, const char *consumer, slice config)
 {
-    if (flag_on("force"))
+    if (question_is_skipped())
         return;
     slice what =
         consumer != NULL ? cli_format("consumer %s > %s", stream, consumer) : cli_format("stream %s", stream);

@@ -21,6 +21,9 @@ slice api_subject(slice suffix);
 slice api_try(slice suffix, slice body);
 /* The same for a request that may be carried out twice. It is repeated until a server is back. */
 slice api_try_through_outage(slice suffix, slice body);
+/* Sends a request to a whole subject. Returns the reply if it is a JSON object, which may hold an error.
+ * Returns an empty slice if the user may not send it, or nothing replies. */
+slice api_optional(slice subject, slice body);
 /* Returns the err_code of a reply, -1 for an error without one, and 0 for a success. */
 int64_t api_error(slice reply);
 /* Returns the reply, and fails if it holds an error. `what` begins that line, such as "stream ORDERS". */
@@ -40,6 +43,8 @@ slice api_whole_list(slice what, slice suffix, const char *member);
 slice api_publish(slice subject, slice headers, slice payload);
 /* The same, but the PubAck may hold an error. */
 slice api_try_publish(slice subject, slice headers, slice payload);
+/* Returns whether the API is that of a server without a cluster. */
+bool api_is_single_server(void);
 /* Prints the `cluster` member of a stream's or consumer's info. */
 void api_print_cluster(slice info);
 /* Prints a configuration's metadata, without the server's own keys. */
@@ -48,7 +53,7 @@ void api_print_metadata(slice config);
  */
 bool api_needs_midge(slice config);
 /* An update sends a whole configuration. So after a question has been answered, this fails if the stream, or
- * else its `consumer`, no longer has the one that was read. With --force it does nothing. */
+ * else its `consumer`, no longer has the one that was read. If questions are skipped it does nothing. */
 void api_check_unchanged(const char *stream, const char *consumer, slice config);
 /* Returns the consumer's info. `action` is "create" or "update". */
 slice api_put_consumer(slice what, const char *stream, const char *name, slice config, const char *action);

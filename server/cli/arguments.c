@@ -154,6 +154,8 @@ static const char *check_value(struct given *g)
     case FLAG_CHOICE:
         if (strcmp(g->text, "work") == 0 || strcmp(g->text, "workq") == 0) /* as the `nats` tool spells it */
             g->text = "workqueue";
+        if (strcmp(f->value, "file|memory") == 0 && names_have("f m", rest))
+            g->text = g->text[0] == 'f' ? "file" : "memory";
         return has_word(f->value, '|', slice_str(g->text)) ? NULL : f->value;
     case FLAG_TEXT:
     case FLAG_LIST:
@@ -401,7 +403,7 @@ const char *flag_only_text(const char *name)
 /* Returns the values of all occurrences of a list flag as an array. */
 static slice list_of(const struct flag *f)
 {
-    slice array = SLICE_LIT("[]");
+    struct json_list array = json_list_new();
     const char *text;
     for (size_t i = 0; (text = flag_text_at(cli_str(main_name(f->names)), i)) != NULL; i++) {
         for (slice rest = slice_str(text); rest.len > 0;) {
@@ -409,13 +411,13 @@ static slice list_of(const struct flag *f)
                 slice word = cli_split(&words, ' ');
                 int64_t ns = 0;
                 if (word.len > 0)
-                    array = json_push(array, f->kind == FLAG_DURATIONS && duration_read(word, &ns)
-                                                 ? json_of_int(ns)
-                                                 : json_of_text(word));
+                    json_list_add(&array, f->kind == FLAG_DURATIONS && duration_read(word, &ns)
+                                              ? json_of_int(ns)
+                                              : json_of_text(word));
             }
         }
     }
-    return array;
+    return json_list_end(&array);
 }
 
 static slice value_of(const struct given *g, slice before)

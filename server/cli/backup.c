@@ -4,10 +4,13 @@
 #include "base/make_path.h"
 #include "jetstream/config/tier_settings.h"
 #include "server/cli/api.h"
+#include "server/cli/backup_earlier.h"
 #include "server/cli/commands.h"
 #include "server/cli/files.h"
+#include "server/cli/interrupt.h"
 #include "server/cli/json.h"
 #include "server/cli/output.h"
+#include "server/cli/question.h"
 #include "store/backup_read.h"
 #include "store/backup_tar.h"
 
@@ -15,7 +18,7 @@
 #include <sys/stat.h>
 #include <zlib.h>
 
-enum { CHUNK = 128 << 10, METADATA_MAX = 64 << 20, STATUS_DONE = 204 };
+enum { CHUNK = 128 << 10, STATUS_DONE = 204 };
 enum { CHUNK_FIRST = 4 << 10, API_NO_MEMORY = 10028, API_NO_STORAGE = 10047 };
 /* The server may have to read or write the whole stream before its first or last reply. */
 #define LONG_TIMEOUT (600 * CLI_SECOND)
@@ -33,9 +36,8 @@ enum { CHUNK_FIRST = 4 << 10, API_NO_MEMORY = 10028, API_NO_STORAGE = 10047 };
 
 const struct flag backup_flags[] = {
     FLAG_CHUNK_SIZE,
-    {"consumers", FLAG_DENIAL, NULL, "no_consumers",
-     "include the consumers (on; --no-consumers turns it off)"},
-    {"check", FLAG_SWITCH, NULL, "jsck", "also fail for a damaged message whose loss was accepted"},
+    {"consumers", FLAG_SWITCH, NULL, NULL, "include the consumers (on; --no-consumers turns it off)"},
+    {"check", FLAG_SWITCH, NULL, NULL, "also fail for a damaged message whose loss was accepted"},
     {"progress", FLAG_SWITCH, NULL, NULL, "draw a progress bar on a terminal (on)"},
     {"force f", FLAG_SWITCH, NULL, NULL, "replace a backup in that directory without asking"},
     FLAGS_END,
@@ -59,9 +61,9 @@ static void show_progress(uint64_t done, uint64_t total)
 
 static size_t chunk_limit(void)
 {
-    int64_t size = flag_number("chunk-size", CHUNK), most = connection_info()->max_payload;
+    int64_t size = flag_number("chunk-size", CHUNK), most = connection_max_payload();
     size = size > 0 && size < CHUNK ? size : CHUNK;
-    return (size_t)(most > 0 && most < size ? most : size);
+    return (size_t)(most < size ? most : size);
 }
 
 static uint32_t add_crc(uint32_t crc, slice bytes)
@@ -108,13 +110,24 @@ static const char *find_archive(const char *directory)
     return new_path;
 }
 
+static struct backup_files partial_files_in(const char *directory)
+{
+    return (struct backup_files){path_in(directory, BACKUP_ARCHIVE_NAME BACKUP_PARTIAL),
+                                 path_in(directory, BACKUP_METADATA BACKUP_PARTIAL)};
+}
+
 struct stream_backup backup_open(const char *directory)
 {
     struct stream_backup b = {.archive = find_archive(directory),
                               .metadata = path_in(directory, BACKUP_METADATA)};
+    const struct backup_files partial = partial_files_in(directory);
+    if (!path_exists(b.metadata) && path_exists(partial.metadata)) { /* See commit. */
+        b.archive = path_exists(partial.archive) ? partial.archive : b.archive;
+        b.metadata = partial.metadata;
+    }
     if (!path_exists(b.metadata))
         cli_fail(CLI_FAILED, "%s has no complete backup of a stream: %s is missing", directory, b.metadata);
-    slice saved = json_read_file(b.metadata, METADATA_MAX, CLI_FAILED);
+    slice saved = json_read_file(b.metadata, BACKUP_METADATA_MAX, CLI_FAILED);
     b.totals.metadata_crc = add_crc(0, saved);
     b.config = json_get(saved, "config");
     b.state = json_get(saved, "state");
@@ -217,7 +230,8 @@ static void receive_archive(struct stream_backup *b, FILE *f)
 {
     uint64_t expected = (uint64_t)json_get_int(b->state, "bytes");
     reader = (struct backup_reader){.form = BACKUP_UNKNOWN};
-    cli_add_to_failure(CHUNK_ADVICE); /* until a chunk has passed */
+    const char *addition = cli_add_to_failure(NULL);                /* The caller's advice comes first. */
+    cli_add_to_failure(addition != NULL ? addition : CHUNK_ADVICE); /* until a chunk has passed */
     for (bool more = true; more;) {
         struct arena *outer = cli_scope_begin();
         struct nats_message m;
@@ -230,13 +244,14 @@ static void receive_archive(struct stream_backup *b, FILE *f)
             bool failed = m.status != 0 && m.status != STATUS_DONE;
             if (failed &&
                 strstr(cli_str(m.description), "chunk") == NULL) /* The server names another cause. */
-                cli_add_to_failure(NULL);
+                cli_add_to_failure(addition);
             if (failed)
                 cli_fail(CLI_FAILED, "stream %.*s: the backup has failed: %.*s", CLI_S(b->name),
                          CLI_S(m.description));
             show_progress((uint64_t)b->totals.bytes, expected);
             check_chunk(b, m.payload);
-            cli_add_to_failure(NULL);
+            cli_add_to_failure(addition);
+            interrupt_check();
             file_append(f, m.payload, b->archive);
             more = m.payload.len > 0;
             if (m.reply.len > 0)
@@ -246,19 +261,44 @@ static void receive_archive(struct stream_backup *b, FILE *f)
     }
 }
 
+/* Gives the partial files their names. They are complete, and count from the moment at which the earlier
+ * backup's metadata is gone. So this also finishes an interrupted call. */
+static void commit(const char *directory)
+{
+    const struct backup_files partial = partial_files_in(directory);
+    directory_sync(directory);
+    path_remove(path_in(directory, BACKUP_METADATA));
+    path_remove(path_in(directory, BACKUP_NEW_ARCHIVE_NAME));
+    directory_sync(directory);
+    path_check(!path_exists(partial.archive) ||
+                   rename(partial.archive, path_in(directory, BACKUP_ARCHIVE_NAME)) == 0,
+               "rename", partial.archive);
+    directory_sync(directory);
+    path_check(rename(partial.metadata, path_in(directory, BACKUP_METADATA)) == 0, "rename",
+               partial.metadata);
+    directory_sync(directory);
+}
+
+static slice snapshot_request(slice chunks)
+{
+    slice request = cli_format("{\"deliver_subject\":%.*s,\"chunk_size\":%zu}", CLI_S(json_of_text(chunks)),
+                               chunk_limit());
+    request =
+        json_set(request, "no_consumers", flag_number("consumers", 1) == 0 ? SLICE_LIT("true") : SLICE_EMPTY);
+    return json_set(request, "jsck", flag_on("check") ? SLICE_LIT("true") : SLICE_EMPTY);
+}
+
 struct backup_totals backup_save(slice stream, const char *directory, bool wants_crc)
 {
-    struct stream_backup b = {.archive = path_in(directory, BACKUP_ARCHIVE_NAME BACKUP_PARTIAL),
-                              .metadata = path_in(directory, BACKUP_METADATA BACKUP_PARTIAL),
-                              .name = stream,
-                              .wants_crc = wants_crc};
+    const struct backup_files partial = partial_files_in(directory);
+    struct stream_backup b = {
+        .archive = partial.archive, .metadata = partial.metadata, .name = stream, .wants_crc = wants_crc};
+    path_remove(b.metadata);
     FILE *f = file_create(b.archive);
     slice chunks = cli_format("%.*s.chunks", CLI_S(connection_inbox()));
     unsigned sid = connection_subscribe(chunks, NULL);
-    slice request = json_set(flags_apply(SLICE_LIT("{}")), "deliver_subject", json_of_text(chunks));
-    request = json_set(request, "chunk_size", json_of_int((int64_t)chunk_limit()));
     slice reply = api_call(cli_format("stream %.*s", CLI_S(stream)),
-                           cli_format("STREAM.SNAPSHOT.%.*s", CLI_S(stream)), request);
+                           cli_format("STREAM.SNAPSHOT.%.*s", CLI_S(stream)), snapshot_request(chunks));
     b.state = json_get(reply, "state");
     receive_archive(&b, f);
     connection_unsubscribe(sid);
@@ -267,12 +307,10 @@ struct backup_totals backup_save(slice stream, const char *directory, bool wants
         cli_format("{\"config\":%.*s,\"state\":%.*s}\n", CLI_S(json_get(reply, "config")), CLI_S(b.state));
     b.totals.metadata_crc = add_crc(0, saved);
     file_put(b.metadata, saved);
-    path_remove(path_in(directory, BACKUP_METADATA));
-    path_check(rename(b.archive, path_in(directory, BACKUP_ARCHIVE_NAME)) == 0, "rename", b.archive);
-    path_remove(path_in(directory, BACKUP_NEW_ARCHIVE_NAME));
-    directory_sync(directory);
-    path_check(rename(b.metadata, path_in(directory, BACKUP_METADATA)) == 0, "rename", b.metadata);
-    directory_sync(directory);
+    const char *lacks = backup_lacks(backup_files_in(directory), partial);
+    if (lacks != NULL)
+        backup_keep_files_of(directory, lacks);
+    commit(directory);
     if (json_get(b.state, "lost.msgs").len > strlen("[]"))
         cli_note("warning: stream %.*s has lost messages to damage, which the backup lacks", CLI_S(stream));
     return b.totals;
@@ -285,8 +323,11 @@ void run_backup(void)
     api_call(cli_format("stream %s", name), cli_format("STREAM.INFO.%s", name), SLICE_EMPTY);
     path_check(make_path(directory, 0700), "create", directory);
     directory_lock(directory, true);
+    if (!path_exists(path_in(directory, BACKUP_METADATA)) &&
+        path_exists(partial_files_in(directory).metadata))
+        commit(directory);
     if (path_exists(path_in(directory, BACKUP_METADATA)))
-        output_confirm("replace the backup in %s", directory);
+        question_confirm("replace the backup in %s", directory);
     struct backup_totals t = backup_save(slice_str(name), directory, false);
     output_line("Backed up %lld messages of stream %s to %s (%.*s)", (long long)t.messages, name, directory,
                 CLI_S(output_size(t.bytes)));
@@ -411,6 +452,7 @@ static slice upload(const struct stream_backup *b, slice subject, bool has_tier,
          sent += chunk.len) {
         struct arena *outer = cli_scope_begin();
         int64_t began = cli_now();
+        interrupt_check();
         api_check(send_chunk(subject, chunk, has_tier, what), what);
         int64_t took = cli_now() - began;
         size = took < CLI_SECOND       ? 2 * chunk.len
@@ -459,6 +501,13 @@ int64_t backup_restore(const struct stream_backup *b, slice config, bool waits)
     if (has_tier(b->config))
         point_to_tier(b);
     return json_get_int(info, "state.messages");
+}
+
+void backup_restore_bytes(slice config, slice archive, slice what)
+{
+    slice subject = begin_restore(&(struct stream_backup){.state = SLICE_LIT("{}")}, config, what, false);
+    api_check(send_chunk(subject, archive, false, what), what);
+    api_check(send_chunk(subject, SLICE_EMPTY, true, what), what);
 }
 
 void run_restore(void)

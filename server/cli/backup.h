@@ -1,7 +1,8 @@
 /* backup.h: writes, checks and restores the backup of one stream.
  *
  * Such a backup is a directory as the `nats` tool writes it: the server's archive, and BACKUP_METADATA with
- * the stream's configuration and state. The second file is written last, so it marks a complete backup. Each
+ * the stream's configuration and state. The second file is written last, so it marks a complete backup. While
+ * it replaces an earlier one, it has the suffix BACKUP_PARTIAL for a moment, and then counts too. Each
  * function fails with the name of the file or stream at fault. Results live in the current scope (cli.h). */
 #ifndef SERVER_CLI_BACKUP_H
 #define SERVER_CLI_BACKUP_H
@@ -15,7 +16,10 @@
 #define BACKUP_METADATA         "backup.json"
 #define BACKUP_PARTIAL          ".partial"
 
-enum { API_NAME_IN_USE = 10130 };
+/* The time until all servers have reported the room that a delete has freed. */
+#define BACKUP_USAGE_DELAY (5 * CLI_SECOND)
+
+enum { API_NAME_IN_USE = 10130, BACKUP_METADATA_MAX = 64 << 20 };
 
 struct backup_totals {
     int64_t messages, bytes;
@@ -42,8 +46,8 @@ struct stream_backup {
     struct codec_out consumers; /* the names of those that are listed and never expire, one on each line */
 };
 
-/* Backs a stream up into a directory that exists. An earlier backup there stays until the new one is durable.
- */
+/* Backs a stream up into a directory that exists. An earlier backup there stays until the new one is durable,
+ * and is kept if the new one does not continue it (backup_earlier.h). */
 struct backup_totals backup_save(slice stream, const char *directory, bool wants_crc);
 /* Reads the metadata. */
 struct stream_backup backup_open(const char *directory);
@@ -58,6 +62,8 @@ bool backup_lacks_room(slice reply);
 /* Creates the stream from a checked backup, and returns its number of messages. If it `waits`, it does so for
  * the server to give up an interrupted restore of that name, and in the end for the consumers. */
 int64_t backup_restore(const struct stream_backup *, slice config, bool waits);
+/* Creates a stream from an archive that fits into one message. */
+void backup_restore_bytes(slice config, slice archive, slice what);
 /* Returns a consumer of the checked backup that the stream on the server lacks, or an empty slice. */
 slice backup_missing_consumer(const struct stream_backup *, slice stream);
 

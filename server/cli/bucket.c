@@ -4,6 +4,8 @@
 #include "server/cli/arguments.h"
 #include "server/cli/json.h"
 #include "server/cli/output.h"
+#include "server/cli/question.h"
+#include "server/cli/stream_change.h"
 
 bool bucket_name_is_valid(const char *name)
 {
@@ -40,13 +42,28 @@ slice bucket_call(enum bucket_kind kind, const char *name, const char *verb, sli
                     cli_format("STREAM.%s.%s", verb, bucket_stream(kind, name)), body);
 }
 
+/* A marker has a time to live of its own, which the stream must allow. */
+static slice with_flags(slice config)
+{
+    config = stream_fit_window(flags_apply(config), "ttl");
+    if (flag_given("compress"))
+        config = json_set(config, "compression", slice_str(flag_on("compress") ? "\"s2\"" : "\"none\""));
+    return flag_number("marker-ttl", 0) > 0 ? json_set(config, "allow_msg_ttl", SLICE_LIT("true")) : config;
+}
+
 void bucket_add(enum bucket_kind kind)
 {
-    slice config = flags_apply(bucket_config(kind, bucket_operand()));
-    if (flag_on("compress"))
-        config = json_set(config, "compression", SLICE_LIT("\"s2\""));
-    bucket_call(kind, operand(0), "CREATE", config);
+    stream_create(cli_format("bucket %s", bucket_operand()),
+                  with_flags(bucket_config(kind, bucket_operand())));
     output_line("Bucket %s was created", operand(0));
+}
+
+void bucket_edit(enum bucket_kind kind)
+{
+    slice info = bucket_call(kind, bucket_operand(), "INFO", SLICE_EMPTY);
+    if (stream_update(cli_format("bucket %s", operand(0)), info, with_flags(json_get(info, "config"))).len >
+        0)
+        output_line("Bucket %s was updated", operand(0));
 }
 
 void bucket_print_info(enum bucket_kind kind)
@@ -80,8 +97,8 @@ void bucket_print_info(enum bucket_kind kind)
 
 void bucket_delete(enum bucket_kind kind)
 {
-    output_confirm("delete bucket %s with all its %s", bucket_operand(),
-                   kind == BUCKET_KV ? "keys" : "objects");
+    question_confirm("delete bucket %s with all its %s", bucket_operand(),
+                     kind == BUCKET_KV ? "keys" : "objects");
     bucket_call(kind, operand(0), "DELETE", SLICE_EMPTY);
     output_line("Bucket %s was deleted", operand(0));
 }
@@ -91,7 +108,8 @@ void bucket_print_list(enum bucket_kind kind)
     struct output_table t =
         output_table_of(kind == BUCKET_KV ? "BUCKET,VALUES,SIZE,HISTORY,REPLICAS,LAST UPDATE"
                                           : "BUCKET,SIZE,REPLICAS,LAST UPDATE");
-    slice names = SLICE_LIT("[]"), prefix = slice_str(bucket_stream(kind, ""));
+    struct json_list names = json_list_new();
+    slice prefix = slice_str(bucket_stream(kind, ""));
     for (struct json_walk w = json_walk_of(
              api_list(SLICE_LIT("buckets"), SLICE_LIT("STREAM.LIST"), SLICE_LIT("{}"), "streams"));
          json_next(&w);) {
@@ -102,7 +120,7 @@ void bucket_print_list(enum bucket_kind kind)
         if (!slice_starts(stream, prefix))
             continue;
         if (flag_on("json"))
-            names = json_push(names, json_of_text(name));
+            json_list_add(&names, json_of_text(name));
         else if (flag_on("names"))
             output_line("%.*s", CLI_S(name));
         else if (kind == BUCKET_OBJECTS)
@@ -113,7 +131,7 @@ void bucket_print_list(enum bucket_kind kind)
                                            replicas, updated});
     }
     if (flag_on("json"))
-        json_print(names);
+        json_print(json_list_end(&names));
     else if (!flag_on("names"))
         output_table_print(&t, "No buckets");
 }

@@ -10,6 +10,7 @@
 #define KV_PREFIX     "KV_"
 #define OBJECT_PREFIX "OBJ_"
 
+enum { BUCKET_HISTORY_MAX = 64 };
 enum bucket_kind { BUCKET_KV, BUCKET_OBJECTS };
 
 bool bucket_name_is_valid(const char *name);
@@ -23,6 +24,7 @@ slice bucket_call(enum bucket_kind, const char *name, const char *verb, slice bo
 
 /* These run a command on the bucket that the first operand names, or for the list on all. */
 void bucket_add(enum bucket_kind);
+void bucket_edit(enum bucket_kind);
 void bucket_print_info(enum bucket_kind);
 void bucket_delete(enum bucket_kind);
 void bucket_print_list(enum bucket_kind);

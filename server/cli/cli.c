@@ -27,9 +27,11 @@ __attribute__((format(printf, 1, 0))) static void print_line(const char *fmt, va
 
 static const char *addition;
 
-void cli_add_to_failure(const char *text)
+const char *cli_add_to_failure(const char *text)
 {
+    const char *before = addition;
     addition = text;
+    return before;
 }
 
 void cli_fail(enum cli_exit code, const char *fmt, ...)

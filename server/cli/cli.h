@@ -21,12 +21,14 @@ enum cli_exit {
     CLI_UNREACHABLE = 3, /* no connection, or a refused login */
     CLI_NOT_FOUND = 4,   /* no such stream, consumer, bucket, key or session */
     CLI_NO_REPLY = 5,    /* a timeout, or no responders */
+    CLI_DIFFERS = 6,     /* `apply --check` has found that a change is needed */
 };
 
 /* Prints the message to stderr as one line, with control characters escaped, and exits. */
 __attribute__((noreturn, format(printf, 2, 3))) void cli_fail(enum cli_exit code, const char *fmt, ...);
-/* Appends a static text to the message of any later failure, or nothing for NULL. */
-void cli_add_to_failure(const char *text);
+/* Appends a static text to the message of any later failure, or nothing for NULL. Returns the text that it
+ * replaces. */
+const char *cli_add_to_failure(const char *text);
 /* Prints the same way without exiting. */
 __attribute__((format(printf, 1, 2))) void cli_note(const char *fmt, ...);
 

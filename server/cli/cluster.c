@@ -1,8 +1,11 @@
 /* midge cluster: the state of the servers, and the administrative requests of JetStream clusters. */
+#include "server/cli/cluster.h"
+
 #include "server/cli/api.h"
 #include "server/cli/commands.h"
 #include "server/cli/json.h"
 #include "server/cli/output.h"
+#include "server/cli/question.h"
 
 #include <stdlib.h>
 
@@ -36,9 +39,8 @@ static const struct flag cancel_flags[] = {
     {"account", FLAG_TEXT, "NAME", NULL, "the stream's account, for a user of the system account"},
     FLAGS_END};
 
-/* Only the system account's users get any reply to this. Other users' administrative requests would time out.
- */
-static void need_system_account(void)
+/* Only the system account's users get any reply to this. */
+void cluster_need_system_account(void)
 {
     struct nats_message m;
     slice subject = cli_format("$SYS.REQ.SERVER.%.*s.IDZ", CLI_S(connection_info()->server_id));
@@ -46,21 +48,15 @@ static void need_system_account(void)
         cli_fail(CLI_FAILED, "the server does not answer system requests" NEEDS_SYSTEM);
 }
 
-struct replies {
-    slice *items;
-    size_t count;
-};
-
 static int by_server_name(const void *a, const void *b)
 {
     return slice_cmp(json_get_text(*(const slice *)a, "server.name"),
                      json_get_text(*(const slice *)b, "server.name"));
 }
 
-/* Returns the replies of all servers to one request. */
-static struct replies gather(slice subject, slice body)
+struct cluster_replies cluster_gather(slice subject, slice body)
 {
-    struct replies r = {cli_alloc(SERVERS_MAX * sizeof(slice)), 0};
+    struct cluster_replies r = {cli_alloc(SERVERS_MAX * sizeof(slice)), 0};
     slice inbox = connection_inbox();
     struct nats_message m;
     connection_publish(subject, inbox, SLICE_EMPTY, body);
@@ -75,7 +71,7 @@ static struct replies gather(slice subject, slice body)
 }
 
 /* Returns the meta group as its leader sees it, or else as any server does. */
-static slice meta_group(const struct replies *r)
+static slice meta_group(const struct cluster_replies *r)
 {
     slice group = SLICE_EMPTY;
     for (size_t i = 0; i < r->count; i++) {
@@ -87,7 +83,7 @@ static slice meta_group(const struct replies *r)
     return group;
 }
 
-static bool has_answered(const struct replies *r, slice name)
+static bool has_answered(const struct cluster_replies *r, slice name)
 {
     for (size_t i = 0; i < r->count; i++) {
         if (slice_eq(json_get_text(r->items[i], "server.name"), name))
@@ -118,12 +114,12 @@ static slice count_of(slice reply, const char *path, slice (*format)(int64_t))
     return json_get(reply, "error").len > 0 ? SLICE_LIT("-") : format(json_get_int(reply, path));
 }
 
-static void run_info(void)
+void run_cluster_info(void)
 {
     struct output_table t = output_table_of("SERVER,CLUSTER,STATE,STREAMS,CONSUMERS,MESSAGES,SIZE");
     slice all = SLICE_LIT("[]"), none = SLICE_LIT("-");
-    need_system_account();
-    struct replies r = gather(SLICE_LIT("$SYS.REQ.SERVER.PING.JSZ"), SLICE_EMPTY);
+    cluster_need_system_account();
+    struct cluster_replies r = cluster_gather(SLICE_LIT("$SYS.REQ.SERVER.PING.JSZ"), SLICE_EMPTY);
     slice group = meta_group(&r);
     for (size_t i = 0; i < r.count; i++) {
         slice s = r.items[i], cluster = json_get_text(s, "server.cluster");
@@ -173,7 +169,7 @@ static void run_step_down(void)
                  : consumer == NULL ? cli_format("stream %s", stream)
                                     : cli_format("consumer %s > %s", stream, consumer);
     if (stream == NULL)
-        need_system_account();
+        cluster_need_system_account();
     else if (consumer == NULL &&
              json_get_int(api_call(what, cli_format("STREAM.INFO.%s", stream), SLICE_EMPTY),
                           "config.num_replicas") < 2)
@@ -206,7 +202,7 @@ static void leave_server(slice subject, slice body, const char *waiver, const ch
 static void run_evacuate(void)
 {
     need_cluster();
-    need_system_account();
+    cluster_need_system_account();
     leave_server(SLICE_LIT("SERVER.EVACUATE"), with_text("peer", operand(0)), "partial",
                  "add a server, change their placement or replicas, or accept fewer replicas");
     output_line("The streams of %s are being moved; `midge cluster info` shows when it has none", operand(0));
@@ -215,9 +211,9 @@ static void run_evacuate(void)
 static void run_remove(void)
 {
     need_cluster();
-    need_system_account();
-    output_confirm("remove server %s from the cluster%s", operand(0),
-                   flag_on("lose-data") ? ", with the streams that only it holds" : "");
+    cluster_need_system_account();
+    question_confirm("remove server %s from the cluster%s", operand(0),
+                     flag_on("lose-data") ? ", with the streams that only it holds" : "");
     leave_server(SLICE_LIT("SERVER.REMOVE"), with_text(flag_on("id") ? "peer_id" : "peer", operand(0)),
                  "lose-data", "evacuate the server while it runs, or give them up");
     output_line("Server %s was removed", operand(0));
@@ -227,7 +223,7 @@ static void run_replace(void)
 {
     need_cluster();
     const char *stream = operand_name(0, "stream");
-    output_confirm("drop the copy of stream %s on server %s", stream, operand(1));
+    question_confirm("drop the copy of stream %s on server %s", stream, operand(1));
     slice reply = api_try(cli_format("STREAM.PEER.REMOVE.%s", stream), with_text("peer", operand(1)));
     if (api_error(reply) == API_PEER_REMAP)
         cli_fail(CLI_FAILED, "stream %s: no other server can take the replica (%d)", stream, API_PEER_REMAP);
@@ -238,7 +234,7 @@ static void run_replace(void)
 static void run_move(void)
 {
     const char *account = operand_name(0, "account"), *stream = operand_name(1, "stream");
-    need_system_account();
+    cluster_need_system_account();
     api_call(cli_format("stream %s", stream), cli_format("ACCOUNT.STREAM.MOVE.%s.%s", account, stream),
              with_text("server", operand(2)));
     output_line("Stream %s is being moved off %s", stream, operand(2));
@@ -248,7 +244,7 @@ static void run_cancel_move(void)
 {
     const char *stream = operand_name(0, "stream"), *account = flag_text("account");
     if (account != NULL)
-        need_system_account();
+        cluster_need_system_account();
     api_call(cli_format("stream %s", stream),
              account != NULL ? cli_format("ACCOUNT.STREAM.CANCEL_MOVE.%s.%s", account, stream)
                              : cli_format("STREAM.CANCEL_MOVE.%s", stream),
@@ -260,7 +256,7 @@ static void run_begin_again(void)
 {
     need_cluster();
     const char *stream = operand_name(0, "stream");
-    output_confirm("give up the messages that stream %s has on a lost volume", stream);
+    question_confirm("give up the messages that stream %s has on a lost volume", stream);
     api_call(cli_format("stream %s", stream), cli_format("STREAM.BEGIN_AGAIN.%s", stream), SLICE_EMPTY);
     output_line("Stream %s begins again", stream);
 }
@@ -268,8 +264,9 @@ static void run_begin_again(void)
 /* Shows what each server has of the account. Returns false if one may have streams that no client can see. */
 static bool show_holdings(const char *account)
 {
-    struct replies r = gather(SLICE_LIT("$SYS.REQ.SERVER.PING.JSZ"),
-                              json_set(with_text("account", account), "streams", SLICE_LIT("true")));
+    struct cluster_replies r =
+        cluster_gather(SLICE_LIT("$SYS.REQ.SERVER.PING.JSZ"),
+                       json_set(with_text("account", account), "streams", SLICE_LIT("true")));
     bool all_seen = true;
     for (size_t i = 0; i < r.count; i++) {
         slice server = json_get_text(r.items[i], "server.name");
@@ -302,12 +299,12 @@ static bool show_holdings(const char *account)
 static void run_purge_account(void)
 {
     const char *account = operand_name(0, "account");
-    need_system_account();
+    cluster_need_system_account();
     if (!show_holdings(account) && !flag_on("unseen"))
         cli_fail(CLI_FAILED,
                  "nothing was deleted: start all servers and move those streams with `midge store "
                  "move-account`, or delete them too with --unseen");
-    output_confirm("delete all streams of account %s", account);
+    question_confirm("delete all streams of account %s", account);
     api_call(cli_format("account %s", account), cli_format("ACCOUNT.PURGE.%s", account), SLICE_EMPTY);
     output_line("The streams of account %s, if it has any, are being deleted", account);
 }
@@ -316,11 +313,11 @@ static void run_rescue(void)
 {
     long long quorum = operand_number(0, "QUORUM");
     size_t failed = 0;
-    need_system_account();
-    output_confirm("lower the meta group's quorum to %lld, which loses data if the missing servers still run",
-                   quorum);
-    struct replies r =
-        gather(api_subject(SLICE_LIT("META.RESCUE")), cli_format("{\"quorum_needed\":%lld}", quorum));
+    cluster_need_system_account();
+    question_confirm(
+        "lower the meta group's quorum to %lld, which loses data if the missing servers still run", quorum);
+    struct cluster_replies r =
+        cluster_gather(api_subject(SLICE_LIT("META.RESCUE")), cli_format("{\"quorum_needed\":%lld}", quorum));
     for (size_t i = 0; i < r.count; i++) {
         slice error = json_get_text(r.items[i], "error.description"),
               server = json_get_text(r.items[i], "server");
@@ -333,7 +330,7 @@ static void run_rescue(void)
 }
 
 const struct command cluster_commands[] = {
-    {"info ls status", "", run_info, json_flags, NULL,
+    {"info ls status", "", run_cluster_info, json_flags, NULL,
      "Show the servers and the meta group (system account).", NULL},
     {"step-down", "[STREAM] [CONSUMER]", run_step_down, step_down_flags, NULL,
      "Elect another leader of a stream, a consumer or the meta group (system account).", NULL},

@@ -26,9 +26,13 @@ void run_account_info(void);
 void run_stream_report(void);
 void run_stream_subjects(void);
 
-/* object/object.c, context.c, passwd.c and completion.c */
+/* object/object.c, context.c, servers.c and completion.c */
 extern const struct command object_commands[], context_commands[], server_commands[], completion_commands[];
 void context_print_names(void);
+
+/* passwd.c */
+extern const struct flag passwd_flags[];
+void run_passwd(void);
 
 /* token.c */
 extern const struct command token_commands[];

@@ -1,10 +1,16 @@
 /* midge completion: the shells' scripts (cmake/package/), and the words that they ask for. */
+#include "server/cli/api.h"
+#include "server/cli/bucket.h"
 #include "server/cli/commands.h"
+#include "server/cli/json.h"
+#include "server/cli/output.h"
 #include "server/cli/settings.h"
 #include "server/cli/table.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+
+#define NO_FILES "-"
 
 extern const unsigned char completion_bash[], completion_zsh[], completion_fish[];
 
@@ -54,9 +60,42 @@ static void print_values(const struct flag *f)
     }
 }
 
+/* Returns the prefix of the streams that a command's operand names, or NULL if it names none. */
+static const char *stream_prefix_of(const struct command *group, const struct command *c, size_t given)
+{
+    slice rest = slice_str(c->operands), word = cli_split(&rest, ' ');
+    if (given > 0 || c->commands != NULL)
+        return NULL;
+    if (names_have("BUCKET [BUCKET]", word))
+        return names_have(group->names, SLICE_LIT("kv")) ? KV_PREFIX : OBJECT_PREFIX;
+    return names_have("STREAM [STREAM]", word) ? "" : NULL;
+}
+
+/* The line NO_FILES tells the shell that no file belongs here. The names are those of the server that the
+ * variables or the selected context name, so none are printed if the line chooses another. */
+static void print_names(const char *prefix, const char *stream, bool line_connects)
+{
+    puts(NO_FILES);
+    if (line_connects || setenv("NATS_TIMEOUT", "1s", 1) != 0 || connection_try(true) != NULL)
+        return;
+    slice reply = api_optional(
+        api_subject(stream != NULL ? cli_format("CONSUMER.NAMES.%s", stream) : SLICE_LIT("STREAM.NAMES")),
+        SLICE_EMPTY);
+    for (struct json_walk w = json_walk_of(json_get(reply, stream != NULL ? "consumers" : "streams"));
+         json_next(&w);) {
+        slice name = json_get_text(w.value, "");
+        if (slice_starts(name, slice_str(prefix)) &&
+            bucket_name_is_valid(cli_str(name))) /* Others need quotes. */
+            output_line("%.*s", CLI_S(slice_from(name, strlen(prefix))));
+    }
+}
+
 static void run_next(void)
 {
-    const struct command *top = arguments_top(), *c = top;
+    const struct command *top = arguments_top(), *c = top, *group = top;
+    const char *first = NULL; /* operand */
+    size_t given = 0;
+    bool line_connects = false;
     const struct flag *open = NULL; /* the flag whose value comes next */
     for (size_t i = 0; i < operand_count() && c != NULL; i++) {
         const char *word = operand(i);
@@ -65,9 +104,13 @@ static void run_next(void)
         } else if (word[0] == '-') {
             const struct flag *f = flag_of(c, word);
             open = f != NULL && f->value != NULL ? f : NULL;
+            line_connects = line_connects || f == NULL || flag_of(top, word) == f;
             c = f == NULL && c == top && strchr(word, '=') == NULL ? NULL : c;
         } else if (c->commands != NULL && strcmp(word, "help") != 0) {
+            group = c;
             c = subcommand_of(c, word);
+        } else if (c->commands == NULL && given++ == 0) {
+            first = word;
         }
     }
     if (c == NULL) /* The line is for the server or another tool. */
@@ -77,6 +120,11 @@ static void run_next(void)
         return;
     }
     arguments_print_words(c, c->more_flags == no_connection ? NULL : connection_flags);
+    const char *prefix = stream_prefix_of(group, c, given);
+    if (prefix != NULL)
+        print_names(prefix, NULL, line_connects);
+    else if (given == 1 && strstr(c->operands, "CONSUMER") != NULL && name_is_token(first))
+        print_names("", first, line_connects);
 #define NAME(name, summary) name "\n"
     if (c == top)
         fputs(OTHER_TOOLS(NAME), stdout);

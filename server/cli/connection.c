@@ -347,10 +347,14 @@ slice connection_address(void)
     return slice_str(nc.address);
 }
 
+int64_t connection_max_payload(void)
+{
+    return connection_info()->max_payload > 0 ? nc.info.max_payload : MESSAGE_MAX;
+}
+
 slice connection_read_payload(const char *path)
 {
-    int32_t most = connection_info()->max_payload;
-    return cli_read_file(path, most > 0 ? (size_t)most : MESSAGE_MAX);
+    return cli_read_file(path, (size_t)connection_max_payload());
 }
 
 void connection_keep(void)
@@ -464,11 +468,10 @@ slice connection_inbox(void)
 
 void connection_publish(slice subject, slice reply, slice headers, slice payload)
 {
-    int32_t most = connection_info()->max_payload;
-    size_t size = headers.len + payload.len;
+    size_t most = (size_t)connection_max_payload(), size = headers.len + payload.len;
     struct codec_out all = cli_buffer();
-    if (size > (most > 0 ? (size_t)most : MESSAGE_MAX))
-        cli_fail(CLI_FAILED, "the message has %zu bytes, and the server takes at most %d", size, most);
+    if (size > most)
+        cli_fail(CLI_FAILED, "the message has %zu bytes, and the server takes at most %zu", size, most);
     if (headers.len > 0 && !nc.info.headers)
         cli_fail(CLI_FAILED, "the server does not support headers");
     attend();

@@ -41,6 +41,9 @@ void connection_use(const char *urls, bool ignores_tls_options);
 bool connection_is_secure(void);
 /* Returns the server's host and port, which are valid until the next connection. */
 slice connection_address(void);
+/* Returns the bytes that a message may have: the server's max_payload, or this program's limit if the server
+ * has none. */
+int64_t connection_max_payload(void);
 /* Reads a file as cli_read_file does, but no more than the server takes in one message. */
 slice connection_read_payload(const char *path);
 /* From here on a lost connection is opened again, with its subscriptions, for up to CONNECTION_OUTAGE_MAX. */

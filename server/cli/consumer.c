@@ -2,11 +2,14 @@
 #include "jetstream/config/errors.h"
 #include "server/cli/api.h"
 #include "server/cli/commands.h"
-#include "server/cli/declare/config.h"
+#include "server/cli/declare/mistakes.h"
+#include "server/cli/declare/risks.h"
 #include "server/cli/json.h"
 #include "server/cli/output.h"
 #include "server/cli/pin.h"
+#include "server/cli/question.h"
 #include "server/cli/settings.h"
+#include "server/cli/translate.h"
 
 #include <midge/ack.h>
 #include <midge/headers.h>
@@ -82,6 +85,7 @@ static const struct flag next_flags[] = {
     {"term", FLAG_SWITCH, NULL, NULL, "give each up"},
     {"wait", FLAG_DURATION, "DURATION", NULL, "wait this long before the ack"},
     {"raw r", FLAG_SWITCH, NULL, NULL, "print only payloads, unescaped"},
+    FLAG_TRANSLATE,
     FLAGS_END,
 };
 static const struct flag reset_flags[] = {
@@ -145,13 +149,13 @@ static slice linear_backoff(void)
 {
     int64_t steps = flag_number("backoff-steps", 10), least = flag_number("backoff-min", 60 * CLI_SECOND),
             most = flag_number("backoff-max", 1200 * CLI_SECOND);
-    slice waits = SLICE_EMPTY;
+    struct json_list waits = json_list_new();
     if (steps < 1 || steps > BACKOFF_STEPS_MAX || least <= 0 || most < least)
         cli_fail(CLI_USAGE, "a linear backoff has 1 to %d steps, and a minimum between 0 and its maximum",
                  BACKOFF_STEPS_MAX);
     for (int64_t i = 0; i < steps; i++)
-        waits = json_push(waits, json_of_int(least + (most - least) / steps * i));
-    return waits;
+        json_list_add(&waits, json_of_int(least + (most - least) / steps * i));
+    return json_list_end(&waits);
 }
 
 static slice with_flags(slice config)
@@ -219,32 +223,25 @@ static void print_info(slice info)
     api_print_cluster(info);
 }
 
-static slice setting_of(slice config, const char *key)
-{
-    return json_get_key(json_get(config, "metadata"), slice_str(key));
-}
-
-/* A new dead-letter subject also gets the messages that max_age would remove. In a bucket they expire by
- * design. */
-static slice with_expiry(slice config)
-{
-    bool wanted = flag_given("dead-letter") && setting_of(config, "midge.dead_letter").len > 0 &&
-                  !flag_given("expire-after") && setting_of(config, "midge.expire_after").len == 0 &&
-                  strncmp(operand(0), "KV_", 3) != 0;
-    return wanted ? json_set(config, "metadata.midge.expire_after", SLICE_LIT("\"auto\"")) : config;
-}
-
-/* Sends `config` with the expiry if it `may_expire`. Returns the reply, which may hold an error. */
-static slice put(slice config, bool may_expire, const char *action)
+/* Sends `config` with the expiry of a new dead-letter subject. Returns the reply, which may hold an error. */
+static slice put(slice before, slice config, const char *action)
 {
     if (api_needs_midge(config))
         cli_fail(CLI_FAILED, "%.*s: ordering by key and dead letters need a midge server", CLI_S(named()));
-    slice expiring = may_expire ? with_expiry(config) : config;
+    slice expiring = pin_expiry(operand(0), before, config);
     slice info = api_try_put_consumer(operand(0), operand(1), expiring, action);
     /* Releases up to 0.4.0 refuse "auto". */
     if (api_error(info) == JS_ERR_CONSUMER_INVALID_POLICY && !slice_eq(expiring, config))
         info = api_try_put_consumer(operand(0), operand(1), config, action);
     return info;
+}
+
+static void note_mistakes(slice before, slice after)
+{
+    slice stream = flag_given("filter") || flag_given("config")
+                       ? api_optional(api_subject(cli_format("STREAM.INFO.%s", operand(0))), SLICE_EMPTY)
+                       : SLICE_EMPTY;
+    mistakes_of_consumer(named(), before, after, json_get(stream, "config"), mistakes_server_stores);
 }
 
 static void print_result(slice info, const char *done)
@@ -258,7 +255,7 @@ static void print_result(slice info, const char *done)
 
 static void run_add(void)
 {
-    slice given = config_from_file(SLICE_LIT("{\"ack_policy\":\"explicit\"}")), config = with_flags(given);
+    slice config = with_flags(config_from_file(SLICE_LIT("{\"ack_policy\":\"explicit\"}")));
     slice in_file =
         json_get_text(config, json_get_text(config, "durable_name").len > 0 ? "durable_name" : "name");
     if (operand(1) == NULL && in_file.len == 0)
@@ -269,39 +266,50 @@ static void run_add(void)
     config =
         json_set(json_set(config, "name", name), "durable_name", flag_on("ephemeral") ? SLICE_EMPTY : name);
     operand_name(0, "stream");
-    slice pinned = pin_new_settings(given, config), info = put(pinned, true, "create");
-    /* A repeated command must match a consumer that exists without the pin and the expiry. */
-    if (api_error(info) == JS_ERR_CONSUMER_ALREADY_EXISTS && !slice_eq(with_expiry(pinned), config))
-        info = put(flag_given("pin") ? pinned : config, false, "create");
+    slice pinned = pin_new_settings(SLICE_EMPTY, config), info = put(SLICE_EMPTY, pinned, "create");
+    /* A repeated command must match a consumer that exists without the expiry, or also without the pin. */
+    if (api_error(info) == JS_ERR_CONSUMER_ALREADY_EXISTS &&
+        !slice_eq(pin_expiry(operand(0), SLICE_EMPTY, pinned), pinned))
+        info = put(pinned, pinned, "create");
+    if (api_error(info) == JS_ERR_CONSUMER_ALREADY_EXISTS && !flag_given("pin") && !slice_eq(pinned, config))
+        info = put(config, config, "create");
     print_result(info, "created");
+    note_mistakes(SLICE_EMPTY, config);
 }
 
-static bool has_interest_retention(void)
+/* Only a narrower filter needs the right to the stream's info. */
+static struct risks risks_of(const struct config_changes *changes, slice info)
 {
-    slice stream = api_call(named(), cli_format("STREAM.INFO.%s", operand(0)), SLICE_EMPTY);
-    return slice_eq_str(json_get_text(stream, "config.retention"), "interest");
+    slice stream = risks_filter_narrows(changes)
+                       ? api_call(named(), cli_format("STREAM.INFO.%s", operand(0)), SLICE_EMPTY)
+                       : SLICE_EMPTY;
+    return risks_of_consumer(changes, info, json_get_text(stream, "config.retention"));
 }
 
 static void run_edit(void)
 {
-    slice before = json_get(call("INFO", SLICE_EMPTY), "config"), given = config_from_file(before),
-          after = pin_new_settings(given, with_flags(given));
+    slice info = call("INFO", SLICE_EMPTY), before = json_get(info, "config"),
+          after = pin_new_settings(before, with_flags(config_from_file(before)));
     if (flag_given("wait") && json_get(after, "backoff").len > strlen("[]") && !flag_given("backoff"))
         cli_fail(CLI_USAGE, "%.*s has a backoff, which replaces --wait: change --backoff", CLI_S(named()));
-    struct config_changes changes = config_compare(&(struct config_kind){.is_consumer = true}, before, after);
-    if (!config_note_changes(&changes) || flag_on("dry-run"))
+    struct config_changes changes = config_compare(&(struct config_kind){.is_consumer = true}, before,
+                                                   pin_expiry(operand(0), before, after));
+    if (!config_note_changes(&changes))
         return;
-    /* With --force it needs no right to the stream's info. */
-    bool removes = !flag_on("force") && consumer_changes_filter(&changes) && has_interest_retention();
-    if (removes)
-        output_confirm("change the filter of %.*s, which may remove messages", CLI_S(named()));
-    if (consumer_changes_expire_sooner(&changes))
-        output_confirm("let the server delete %.*s when it is idle", CLI_S(named()));
-    if (removes || consumer_changes_expire_sooner(&changes))
-        api_check_unchanged(operand(0), operand(1), before);
-    slice info = put(after, setting_of(before, "midge.dead_letter").len == 0, "update");
+    if (flag_on("dry-run") || !question_is_skipped()) {
+        const struct risks risks = risks_of(&changes, info);
+        if (flag_on("dry-run")) {
+            risks_warn(&risks, named());
+            note_mistakes(before, after);
+            return;
+        }
+        if (risks_confirm(&risks, "change", named(), RISKS_STOP))
+            api_check_unchanged(operand(0), operand(1), before);
+    }
+    info = put(before, after, "update");
     slice again = pin_repeat_removal(before, after, info);
-    print_result(again.len > 0 ? put(again, false, "update") : info, "updated");
+    print_result(again.len > 0 ? put(again, again, "update") : info, "updated");
+    note_mistakes(before, after);
 }
 
 static void run_info(void)
@@ -344,8 +352,11 @@ static void take(const struct nats_message *m, bool acks)
 {
     struct codec_ack_reply place = {.delivered = 0};
     struct nats_message confirmation;
+    slice payload = translate(m->subject, m->payload);
+    if (translate_has_failed())
+        cli_fail(CLI_FAILED, "the message was not acknowledged");
     if (flag_on("raw")) {
-        output_raw(m->payload);
+        output_raw(payload);
         output_raw(SLICE_LIT("\n"));
     } else {
         codec_ack_reply_read(m->reply, &place);
@@ -353,7 +364,7 @@ static void take(const struct nats_message *m, bool acks)
         output_escaped(stdout, m->subject, false);
         output_line(", delivery %llu, %llu more", (unsigned long long)place.delivered,
                     (unsigned long long)place.pending);
-        output_message(m->headers, m->payload);
+        output_message(m->headers, payload);
     }
     output_flush();
     connection_sleep(flag_number("wait", 0));
@@ -438,7 +449,7 @@ static void run_resume(void)
 static void run_reset(void)
 {
     call("INFO", SLICE_EMPTY); /* nobody answers a reset of an unknown consumer */
-    output_confirm("reset %.*s, which forgets its acks or skips messages", CLI_S(named()));
+    question_confirm("reset %.*s, which forgets its acks or skips messages", CLI_S(named()));
     slice reply = call("RESET", flags_apply(SLICE_LIT("{}")));
     output_line("Consumer %s > %s goes on at message %lld", operand(0), operand(1),
                 (long long)json_get_int(reply, "reset_seq"));
@@ -503,7 +514,7 @@ static void run_release(void)
     int64_t released = 0;
     slice request = keyed_request();
     need_midge();
-    output_confirm("acknowledge the messages that %.*s holds", CLI_S(named()));
+    question_confirm("acknowledge the messages that %.*s holds", CLI_S(named()));
     for (bool more = true; more;) {
         slice reply = call("RELEASE", request);
         released = api_sum(released, json_get_int(reply, "released"));
@@ -514,7 +525,7 @@ static void run_release(void)
 
 static void run_rm(void)
 {
-    output_confirm("delete %.*s", CLI_S(named()));
+    question_confirm("delete %.*s", CLI_S(named()));
     call("DELETE", SLICE_EMPTY);
     output_line("Consumer %s > %s was deleted", operand(0), operand(1));
 }

@@ -4,6 +4,8 @@
 #include "server/cli/files.h"
 #include "server/cli/json.h"
 #include "server/cli/output.h"
+#include "server/cli/question.h"
+#include "server/cli/secret.h"
 #include "server/cli/settings.h"
 
 #include <errno.h>
@@ -18,27 +20,29 @@
 
 enum member_kind { PLAIN, PATH, SECRET };
 
-static const struct {
-    const char *flag, *key, *label;
+static const struct member {
+    const char *flag, *variable, *key, *label;
     enum member_kind kind;
+    bool names_user; /* It decides who logs in. */
 } members[] = {
-    {"description", "description", "Description", PLAIN},
-    {"server", "url", "Servers", PLAIN},
-    {"user", "user", "User", PLAIN},
-    {"password", "password", "Password", SECRET},
-    {"token", "token", "Token", SECRET},
-    {"token-file", "token_file", "Token file", PATH},
-    {"creds", "creds", "Credentials", PATH},
-    {"nkey", "nkey", "Nkey", PATH},
-    {"jwt", "user_jwt", "JWT", SECRET},
-    {"seed", "user_seed", "Seed", SECRET},
-    {"tlscert", "cert", "Certificate", PATH},
-    {"tlskey", "key", "Private key", PATH},
-    {"tlsca", "ca", "Authorities", PATH},
-    {"js-domain", "jetstream_domain", "JetStream domain", PLAIN},
-    {"js-api-prefix", "jetstream_api_prefix", "JetStream prefix", PLAIN},
-    {"inbox-prefix", "inbox_prefix", "Inbox prefix", PLAIN},
+    {"description", NULL, "description", "Description", PLAIN, false},
+    {"server", "NATS_URL", "url", "Servers", PLAIN, false},
+    {"user", "NATS_USER", "user", "User", PLAIN, true},
+    {"password", "NATS_PASSWORD", "password", "Password", SECRET, false},
+    {"token", "NATS_TOKEN", "token", "Token", SECRET, true},
+    {"token-file", "NATS_TOKEN_FILE", "token_file", "Token file", PATH, true},
+    {"creds", "NATS_CREDS", "creds", "Credentials", PATH, true},
+    {"nkey", "NATS_NKEY", "nkey", "Nkey", PATH, true},
+    {"jwt", "NATS_JWT", "user_jwt", "JWT", SECRET, true},
+    {"seed", "NATS_SEED", "user_seed", "Seed", SECRET, true},
+    {"tlscert", "NATS_CERT", "cert", "Certificate", PATH, false},
+    {"tlskey", "NATS_KEY", "key", "Private key", PATH, false},
+    {"tlsca", "NATS_CA", "ca", "Authorities", PATH, false},
+    {"js-domain", NULL, "jetstream_domain", "JetStream domain", PLAIN, false},
+    {"js-api-prefix", NULL, "jetstream_api_prefix", "JetStream prefix", PLAIN, false},
+    {"inbox-prefix", NULL, "inbox_prefix", "Inbox prefix", PLAIN, false},
 };
+enum { MEMBERS = sizeof members / sizeof members[0] };
 
 static const char *path_of(const char *name)
 {
@@ -97,28 +101,80 @@ static bool is_selected(const char *name)
 }
 
 /* A context is used from any directory. */
-static const char *absolute(const char *path)
+static const char *absolute(const struct member *m, const char *path)
 {
     char here[PATH_MAX];
-    if (path[0] == '\0' || strchr("/~$", path[0]) != NULL || strstr(path, "://") != NULL)
+    if (path[0] == '\0' || strchr("/~$", path[0]) != NULL || secret_is_reference(path))
         return path;
+    secret_need_path(path, cli_str(cli_format("--%s", m->flag)));
     path_check(access(path, R_OK) == 0 && getcwd(here, sizeof here) != NULL, "read", path);
     return path_in(here, path);
 }
 
-static void store(const char *name, slice context)
+/* The `nats` tool knows a token's file only as a reference in `token`. */
+static slice with_member(slice context, const struct member *m, const char *text)
+{
+    text = m->kind == PATH ? absolute(m, text) : text;
+    if (strcmp(m->key, "token") == 0)
+        context = json_set(context, "token_file", SLICE_EMPTY);
+    if (strcmp(m->key, "token_file") == 0)
+        context = json_set(
+            context, "token",
+            json_of_text(cli_format(
+                "%s%s", text[0] == '\0' || secret_is_reference(text) ? "" : SECRET_FILE_SCHEME, text)));
+    return json_set(context, m->key, json_of_text(slice_str(text)));
+}
+
+static slice with_options(slice context)
 {
     for (slice rest = slice_str(flag_text("server"));
          rest.len > 0 && !slice_starts(rest, SLICE_LIT("env://"));)
         dial_parse_url(cli_split(&rest, ','));
-    for (size_t i = 0; i < sizeof members / sizeof members[0]; i++) {
-        const char *text = flag_text(members[i].flag);
-        if (text != NULL)
-            context = json_set(context, members[i].key,
-                               json_of_text(slice_str(members[i].kind == PATH ? absolute(text) : text)));
-    }
+    for (const struct member *m = members; m < members + MEMBERS; m++)
+        context = flag_given(m->flag) ? with_member(context, m, flag_text(m->flag)) : context;
     if (flag_given("tlsfirst"))
         context = json_set(context, "tls_first", slice_str(flag_on("tlsfirst") ? "true" : "false"));
+    return context;
+}
+
+/* Returns whether the variable is absent, or repeats the member. */
+static bool agrees(slice context, const char *key, const char *variable)
+{
+    return settings_variable(variable) == NULL ||
+           slice_eq_str(json_get_text(context, key), settings_variable(variable));
+}
+
+/* A shell's variables may be those of another system. So they complete a context and renew its password, but
+ * never change its server or its user. */
+static bool takes_variable(slice context, const struct member *m)
+{
+    bool has_user = false, is_free = json_get_text(context, m->key).len == 0;
+    for (const struct member *other = members; other < members + MEMBERS; other++)
+        has_user = has_user || (other->names_user && json_get_text(context, other->key).len > 0);
+    if (strcmp(m->key, "password") == 0)
+        return !has_user || (json_get_text(context, "user").len > 0 && agrees(context, "user", "NATS_USER"));
+    if (strcmp(m->key, "user_seed") == 0 && json_get_text(context, "user_jwt").len > 0)
+        return is_free && agrees(context, "user_jwt", "NATS_JWT");
+    return m->names_user ? !has_user : is_free;
+}
+
+static slice with_variables(slice given)
+{
+    slice context = given;
+    for (const struct member *m = members; m < members + MEMBERS; m++) {
+        if (flag_given(m->flag) || agrees(given, m->key, m->variable))
+            continue;
+        if (takes_variable(given, m))
+            context = with_member(context, m, settings_variable(m->variable));
+        else
+            cli_note("%s is not saved, because the context has another %s; --%s changes it", m->variable,
+                     strcmp(m->key, "url") == 0 ? "server" : "login", m->flag);
+    }
+    return context;
+}
+
+static void store(const char *name, slice context)
+{
     save(path_of(name), cli_format("%.*s\n", CLI_S(json_format(context, 2))));
     output_line("Context %s was saved", name);
     if (flag_on("select"))
@@ -127,33 +183,32 @@ static void store(const char *name, slice context)
 
 static void run_add(void)
 {
-    const char *url = getenv("NATS_URL");
-    store(operand(0), path_exists(path_of(operand(0)))
-                          ? load(operand(0))
-                          : json_set(SLICE_LIT("{}"), "url",
-                                     json_of_text(slice_str(
-                                         url != NULL && url[0] != '\0' ? url : "nats://127.0.0.1:4222"))));
+    bool exists = path_exists(path_of(operand(0)));
+    slice context = with_variables(with_options(exists ? load(operand(0)) : SLICE_LIT("{}")));
+    if (!exists && json_get(context, "url").len == 0)
+        context = json_set(context, "url", SLICE_LIT("\"nats://127.0.0.1:4222\""));
+    store(operand(0), context);
 }
 
 static void run_copy(void)
 {
     if (path_exists(path_of(operand(1))))
         cli_fail(CLI_FAILED, "the context \"%s\" exists already", operand(1));
-    store(operand(1), load(operand(0)));
+    store(operand(1), with_options(load(operand(0))));
 }
 
 /* Returns the names of all contexts as a JSON array. */
 static slice all_names(void)
 {
-    slice names = SLICE_LIT("[]");
+    struct json_list names = json_list_new();
     if (!path_exists(settings_path("context")))
-        return names;
+        return json_list_end(&names);
     for (const char **file = directory_list(settings_path("context")); *file != NULL; file++) {
         const char *dot = strrchr(*file, '.');
         if (dot != NULL && dot != *file && strcmp(dot, SUFFIX) == 0)
-            names = json_push(names, json_of_text(slice_make(*file, (size_t)(dot - *file))));
+            json_list_add(&names, json_of_text(slice_make(*file, (size_t)(dot - *file))));
     }
-    return names;
+    return json_list_end(&names);
 }
 
 void context_print_names(void)
@@ -211,10 +266,10 @@ static void run_info(void)
         return;
     }
     output_line("Context %s%s", name, is_selected(name) ? " (selected)" : "");
-    for (size_t i = 0; i < sizeof members / sizeof members[0]; i++) {
+    for (size_t i = 0; i < MEMBERS; i++) {
         slice value = json_get_text(context, members[i].key);
         bool is_token = strcmp(members[i].key, "user") == 0 && json_get_text(context, "password").len == 0;
-        bool embedded = members[i].kind == PATH && slice_starts(value, SLICE_LIT("data:"));
+        bool embedded = !slice_eq_str(value, secret_shown(cli_str(value), ""));
         if (value.len > 0 && (members[i].kind == SECRET || is_token || embedded))
             value = SLICE_LIT("(hidden)");
         output_field(members[i].label, strcmp(members[i].key, "url") == 0 ? servers_of(context) : value);
@@ -239,7 +294,7 @@ static void run_previous(void)
 static void run_rm(void)
 {
     const char *path = existing_path_of(operand(0));
-    output_confirm("delete context %s", operand(0));
+    question_confirm_local("delete context %s", operand(0));
     if (is_selected(operand(0)))
         path_remove(settings_path(SELECTED));
     path_remove(path);
@@ -259,7 +314,7 @@ static const struct flag rm_flags[] = {FLAG_FORCE, FLAGS_END};
 
 const struct command context_commands[] = {
     {"add create save", "NAME", run_add, add_flags, saves_connection,
-     "Save the connection options as a context, or change one.", NULL},
+     "Save the connection options and variables as a context, or change one.", NULL},
     {"copy cp", "SOURCE NAME", run_copy, add_flags, saves_connection,
      "Copy a context, with the options as changes.", NULL},
     {"ls list l", "", run_ls, ls_flags, no_connection, "List the contexts.", NULL},

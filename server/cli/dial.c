@@ -4,6 +4,7 @@
 #include "identity/jwt.h"
 #include "identity/nkey.h"
 #include "net/tls.h"
+#include "server/cli/secret.h"
 #include "server/cli/settings.h"
 #include "server/http/http_url.h"
 #include "server/version.h"
@@ -12,7 +13,7 @@
 #include <midge/connect.h>
 #include <stdlib.h>
 
-enum { DEFAULT_PORT = 4222, CREDS_MAX = 2 << 20 };
+enum { DEFAULT_PORT = 4222 };
 
 struct server_url dial_parse_url(slice text)
 {
@@ -81,22 +82,12 @@ static void sign(struct codec_connect *c, slice nonce, slice text, const char *s
         c->nkey = slice_make(public, CODEC_NKEY_PUBLIC);
 }
 
-static slice read_secret(const char *source)
-{
-    if (!slice_starts(slice_str(source), SLICE_LIT("env://")))
-        return cli_read_file(source, CREDS_MAX);
-    const char *value = getenv(source + strlen("env://"));
-    if (value == NULL)
-        cli_fail(CLI_USAGE, "the variable of %s is not set", source);
-    return slice_str(value);
-}
-
 /* Kubernetes replaces the file before its token expires, so each connect reads it again. */
 static slice read_token(const char *path)
 {
-    slice text = read_secret(path), token = cli_split(&text, '\0');
+    slice text = secret_read(path, "--token-file"), token = cli_split(&text, '\0');
     if (token.len == 0)
-        cli_fail(CLI_USAGE, "%s has no token", path);
+        cli_fail(CLI_USAGE, "%s has no token", secret_shown(path, "--token-file"));
     return token;
 }
 
@@ -126,13 +117,14 @@ slice dial_connect_line(const struct server_url *url, const struct codec_info *i
         c.user = SLICE_EMPTY;
     }
     if (s->creds != NULL) {
-        slice text = read_secret(s->creds);
+        slice text = secret_read(s->creds, "--creds");
+        const char *shown = secret_shown(s->creds, "--creds");
         c.jwt = jwt_in_file(text, NULL);
         if (memchr(slice_ptr(c.jwt), '.', c.jwt.len) == NULL) /* it may be a seed, which must not be sent */
-            cli_fail(CLI_USAGE, "%s has no JWT; for a seed alone, use --nkey", s->creds);
-        sign(&c, info->nonce, text, s->creds);
+            cli_fail(CLI_USAGE, "%s has no JWT; for a seed alone, use --nkey", shown);
+        sign(&c, info->nonce, text, shown);
     } else if (s->nkey != NULL) {
-        sign(&c, info->nonce, read_secret(s->nkey), s->nkey);
+        sign(&c, info->nonce, secret_read(s->nkey, "--nkey"), secret_shown(s->nkey, "--nkey"));
     } else if (s->seed != NULL) {
         sign(&c, info->nonce, slice_str(s->seed), "--seed");
     }

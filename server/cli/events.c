@@ -7,7 +7,7 @@
 #include <regex.h>
 
 const struct flag events_flags[] = {
-    {"all a", FLAG_SWITCH, NULL, NULL, "all kinds of events"},
+    {"all a", FLAG_SWITCH, NULL, NULL, "all kinds of events, and API audits with their requests and replies"},
     {"js-advisory", FLAG_SWITCH, NULL, NULL, "JetStream's advisories (on)"},
     {"srv-advisory", FLAG_SWITCH, NULL, NULL, "connections, disconnections and refused logins (on)"},
     {"js-metric", FLAG_SWITCH, NULL, NULL, "JetStream's samples of acks"},
@@ -58,13 +58,15 @@ static void print_event(const struct nats_message *m)
     slice line =
         cli_format("[%.*s] %s", CLI_S(output_time(time.len > 0 ? time : json_get_text(json_of_time(0), ""))),
                    last != NULL ? last + 1 : cli_str(m->subject));
-    for (size_t i = 0; flag_on("short") && i < sizeof brief / sizeof brief[0]; i++) {
+    /* Each request has an audit, whose whole reply would bury the other events. */
+    bool is_brief = flag_on("short") || (last != NULL && strcmp(last, ".api_audit") == 0 && !flag_on("all"));
+    for (size_t i = 0; is_brief && i < sizeof brief / sizeof brief[0]; i++) {
         slice value = json_get(m->payload, brief[i]);
         if (value.len > 0)
             line = cli_format("%.*s %s=%.*s", CLI_S(line), brief[i], CLI_S(text_of(value)));
     }
     output_line("%.*s", CLI_S(line));
-    for (struct json_walk w = json_walk_of(m->payload); !flag_on("short") && json_next(&w);) {
+    for (struct json_walk w = json_walk_of(m->payload); !is_brief && json_next(&w);) {
         if (names_have("type id timestamp", w.key))
             continue;
         fputs("  ", stdout);

@@ -138,6 +138,6 @@ void help_print_man_page(const struct command *top, const struct flag *common)
          ".SH EXIT STATUS\n"
          "0 for success; 1 if the server refused or a file could not be used; 2 for a wrong command line;\n"
          "3 without a connection or after a refused login; 4 if the named item does not exist;\n"
-         "5 without a reply.\n"
+         "5 without a reply; 6 if\n.B apply \\-\\-check\nfinds a change to make.\n"
          ".SH SEE ALSO\n.BR midge (1),\n.BR midge\\-creds (1),\n.BR midge\\-store (1)");
 }

@@ -6,6 +6,7 @@
 #include "server/cli/output.h"
 
 #include <midge/base64.h>
+#include <stdlib.h>
 
 static slice decoded(const struct codec_json_token *t)
 {
@@ -178,6 +179,71 @@ slice json_push(slice array, slice value)
     if (!json_next(&w))
         return cli_format("[%.*s]", CLI_S(value));
     return cli_format("%.*s,%.*s]", CLI_S(slice_first(array, array.len - 1)), CLI_S(value));
+}
+
+struct json_list json_list_new(void)
+{
+    return (struct json_list){.text = cli_buffer()};
+}
+
+void json_list_add(struct json_list *list, slice value)
+{
+    if (list->count++ > 0)
+        codec_out_byte(&list->text, ',');
+    codec_out_put(&list->text, value);
+}
+
+void json_list_put(struct json_list *list, slice key, slice value)
+{
+    json_list_add(list, json_of_text(key));
+    codec_out_byte(&list->text, ':');
+    codec_out_put(&list->text, value);
+}
+
+slice json_list_end(const struct json_list *list)
+{
+    return cli_format("[%.*s]", CLI_S(codec_out_slice(&list->text)));
+}
+
+slice json_list_end_object(const struct json_list *list)
+{
+    return cli_format("{%.*s}", CLI_S(codec_out_slice(&list->text)));
+}
+
+static int by_key(const void *a, const void *b)
+{
+    return slice_cmp(((const struct json_member *)a)->key, ((const struct json_member *)b)->key);
+}
+
+struct json_index json_index_of(slice object)
+{
+    struct json_index index = {cli_alloc(json_item_count(object) * sizeof *index.members), 0};
+    for (struct json_walk w = json_walk_of(object); json_next(&w);) {
+        if (!slice_eq_str(w.value, "null"))
+            index.members[index.count++] = (struct json_member){w.key, w.value};
+    }
+    qsort(index.members, index.count, sizeof *index.members, by_key);
+    return index;
+}
+
+slice json_index_get(const struct json_index *index, slice key)
+{
+    const struct json_member wanted = {.key = key},
+                             *found = bsearch(&wanted, index->members, index->count, sizeof wanted, by_key);
+    return found != NULL ? found->value : SLICE_EMPTY;
+}
+
+slice json_merge(slice object, slice changes)
+{
+    const struct json_index changed = json_index_of(changes);
+    struct json_list all = json_list_new();
+    for (struct json_walk w = json_walk_of(object); json_next(&w);) {
+        if (json_index_get(&changed, w.key).len == 0)
+            json_list_put(&all, w.key, w.value);
+    }
+    for (struct json_walk w = json_walk_of(changes); json_next(&w);)
+        json_list_put(&all, w.key, w.value);
+    return json_list_end_object(&all);
 }
 
 slice json_of_text(slice text)

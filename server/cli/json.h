@@ -44,8 +44,37 @@ slice json_get_list(slice json, const char *path);
  * Here a path has at most two keys, and the second may contain dots. */
 slice json_set(slice object, const char *path, slice value);
 slice json_set_key(slice object, slice key, slice value);
-/* Returns a copy of the array, or of [] for an empty slice, with one more element. */
+/* Returns a copy of the array, or of [] for an empty slice, with one more element. A loop over input uses a
+ * json_list instead, because each copy stays in the scope. */
 slice json_push(slice array, slice value);
+/* Returns a copy of the object in which the members of `changes` replace its own. */
+slice json_merge(slice object, slice changes);
+
+/* Builds an array or an object in linear time and memory. */
+struct json_list {
+    struct codec_out text;
+    size_t count;
+};
+
+struct json_list json_list_new(void);
+void json_list_add(struct json_list *, slice value);
+/* Adds a member. The caller makes sure that its key is new. */
+void json_list_put(struct json_list *, slice key, slice value);
+/* Return the array of the elements, or the object of the members. */
+slice json_list_end(const struct json_list *);
+slice json_list_end_object(const struct json_list *);
+
+/* The members of an object, sorted for many lookups. */
+struct json_index {
+    struct json_member {
+        slice key, value;
+    } * members;
+    size_t count;
+};
+
+struct json_index json_index_of(slice object);
+/* Returns the same as json_get_key. */
+slice json_index_get(const struct json_index *, slice key);
 
 slice json_of_text(slice text);
 slice json_of_bytes(slice bytes); /* as base64 */

@@ -9,23 +9,22 @@
 #include "server/cli/commands.h"
 #include "server/cli/json.h"
 #include "server/cli/output.h"
+#include "server/cli/question.h"
 #include "server/cli/reader.h"
 #include "server/cli/settings.h"
+#include "server/cli/translate.h"
 
 #include <midge/headers.h>
 #include <stdlib.h>
 
-enum {
-    API_WRONG_LAST_SEQUENCE = 10071,
-    API_WRONG_LAST_SEQUENCE_IN_FLIGHT = 10164,
-    HISTORY_MAX = 64,
-    STATUS_NOT_FOUND = 404
-};
+enum { API_WRONG_LAST_SEQUENCE = 10071, API_WRONG_LAST_SEQUENCE_IN_FLIGHT = 10164, STATUS_NOT_FOUND = 404 };
 
 static const struct flag add_flags[] = {
     {"history", FLAG_NUMBER, "N", "max_msgs_per_subject",
      "values that are kept of each key, from 1 to 64 (1)"},
     {"ttl", FLAG_DURATION, "DURATION", "max_age", "the age at which a value is removed"},
+    {"marker-ttl", FLAG_DURATION, "DURATION", "subject_delete_marker_ttl",
+     "allow a key's --ttl, and keep the marker of an expired key this long"},
     {"replicas", FLAG_NUMBER, "N", "num_replicas", "servers that keep a copy (1)"},
     {"storage", FLAG_CHOICE, "file|memory", "storage", "where the values are kept (file)"},
     {"max-value-size", FLAG_SIZE, "SIZE", "max_msg_size", "bytes of one value"},
@@ -37,11 +36,21 @@ static const struct flag add_flags[] = {
     {"tags tag", FLAG_LIST, "LIST", "placement.tags", "place it on servers with these tags"},
     FLAGS_END,
 };
+static const struct flag edit_flags[] = {
+    {"dry-run", FLAG_SWITCH, NULL, NULL, "show the changes, and make none"}, FLAG_FORCE, FLAGS_END};
+static const struct flag put_flags[] = {
+    {"ttl", FLAG_TEXT, "DURATION", NULL, "remove this entry after that time; the bucket needs --marker-ttl"},
+    FLAGS_END};
+static const struct flag compact_flags[] = {{"older-than", FLAG_DURATION, "DURATION", NULL,
+                                             "keep younger markers, which watchers may not have seen (30m)"},
+                                            FLAG_FORCE,
+                                            FLAGS_END};
 static const struct flag ls_flags[] = {
     {"names n", FLAG_SWITCH, NULL, NULL, "print only the names"}, FLAG_JSON, FLAGS_END};
 static const struct flag get_flags[] = {
     {"revision", FLAG_NUMBER, "N", NULL, "this revision instead of the last"},
     {"raw r", FLAG_SWITCH, NULL, NULL, "print only the value, unescaped and without a newline"},
+    FLAG_TRANSLATE,
     FLAG_JSON,
     FLAGS_END,
 };
@@ -50,6 +59,7 @@ static const struct flag del_flags[] = {FLAG_FORCE, FLAGS_END};
 static const struct flag watch_flags[] = {
     {"updates", FLAG_SWITCH, NULL, NULL, "leave out the present values"},
     {"count", FLAG_NUMBER, "N", NULL, "exit after N entries"},
+    FLAG_TRANSLATE,
     FLAGS_END,
 };
 
@@ -94,6 +104,19 @@ static slice operation_of(slice headers)
     return slice_str(codec_headers_get(headers, SLICE_LIT("Nats-Marker-Reason"), &value) ? "PURGE" : "PUT");
 }
 
+static slice with_ttl(slice headers)
+{
+    int64_t ns = 0;
+    slice ttl = slice_str(flag_text("ttl"));
+    if (flag_given("ttl") && !slice_eq_str(ttl, "never") && !duration_read(ttl, &ns))
+        cli_fail(CLI_USAGE, "--ttl takes a duration such as 30s or 7d, or never, not \"%.*s\"", CLI_S(ttl));
+    if (ns == 0 && !slice_eq_str(ttl, "never"))
+        return headers;
+    slice lines =
+        headers.len > 0 ? slice_first(headers, headers.len - strlen("\r\n")) : SLICE_LIT("NATS/1.0\r\n");
+    return cli_format("%.*sNats-TTL: %.*s\r\n\r\n", CLI_S(lines), CLI_S(ns > 0 ? output_duration(ns) : ttl));
+}
+
 /* Returns the reply, which may hold an error. In a domain or an import, a put goes through the API's prefix.
  */
 static slice try_put(slice headers, slice value)
@@ -101,6 +124,7 @@ static slice try_put(slice headers, slice value)
     slice subject = subject_of(operand(1), false);
     if (!slice_eq(subject, stored_subject_of(operand(1), false)))
         cli_fail(CLI_FAILED, "bucket %s is a mirror: change the key in its origin", bucket_operand());
+    headers = with_ttl(headers);
     return api_try_publish(
         strcmp(settings_get()->api_prefix, "$JS.API") == 0 ? subject : api_subject(subject), headers, value);
 }
@@ -110,18 +134,30 @@ static slice put(slice headers, slice value)
     return api_check(try_put(headers, value), named());
 }
 
+static void check_history(void)
+{
+    if (flag_number("history", 1) < 1 || flag_number("history", 1) > BUCKET_HISTORY_MAX)
+        cli_fail(CLI_USAGE, "--history must be from 1 to %d", BUCKET_HISTORY_MAX);
+}
+
 static void run_add(void)
 {
-    int64_t history = flag_number("history", 1);
-    if (history < 1 || history > HISTORY_MAX)
-        cli_fail(CLI_USAGE, "--history must be from 1 to %d", HISTORY_MAX);
+    check_history();
     bucket_add(BUCKET_KV);
+}
+
+static void run_edit(void)
+{
+    check_history();
+    bucket_edit(BUCKET_KV);
 }
 
 struct listed_key {
     struct table_item item;
     struct listed_key *next;
     bool has_value;
+    uint64_t revision;
+    int64_t time;
     char name[];
 };
 
@@ -137,7 +173,6 @@ static bool collect_key(void *ctx, const struct nats_message *m, const struct co
     struct listing *keys = ctx;
     slice name = key_of(m->subject);
     struct listed_key *key = table_get(&keys->by_name, name);
-    (void)place;
     if (key == NULL) {
         key = calloc(1, sizeof *key + name.len);
         if (key == NULL)
@@ -146,6 +181,8 @@ static bool collect_key(void *ctx, const struct nats_message *m, const struct co
         table_put(&keys->by_name, &key->item, slice_make(key->name, name.len));
         QUEUE_APPEND(keys, key, next);
     }
+    key->revision = place->stream_seq;
+    key->time = place->timestamp;
     key->has_value = slice_eq_str(operation_of(m->headers), "PUT");
     return true;
 }
@@ -176,6 +213,16 @@ static struct reader_options reader_of(const char *pattern)
                                    .policy = "last_per_subject"};
 }
 
+static void collect_keys(struct listing *keys, const char *pattern)
+{
+    struct reader_options o = reader_of(pattern);
+    o.headers_only = true;
+    o.each = collect_key;
+    o.ctx = keys;
+    env_random(cli_env(), &keys->by_name.seed, sizeof keys->by_name.seed);
+    reader_run(&o);
+}
+
 static void run_ls(void)
 {
     struct listing keys = {.first = NULL};
@@ -183,12 +230,7 @@ static void run_ls(void)
         bucket_print_list(BUCKET_KV);
         return;
     }
-    struct reader_options o = reader_of(operand(1));
-    o.headers_only = true;
-    o.each = collect_key;
-    o.ctx = &keys;
-    env_random(cli_env(), &keys.by_name.seed, sizeof keys.by_name.seed);
-    reader_run(&o);
+    collect_keys(&keys, operand(1));
     print_keys(&keys);
     table_free_items(&keys.by_name);
 }
@@ -269,9 +311,10 @@ static slice entry_of(int64_t revision)
 
 static void run_get(void)
 {
-    slice entry = entry_of(flag_number("revision", 0)), value = json_get_bytes(entry, "data");
+    slice entry = entry_of(flag_number("revision", 0)),
+          value = translate(json_get_text(entry, "subject"), json_get_bytes(entry, "data"));
     if (flag_on("json")) {
-        json_print(entry);
+        json_print(flag_given("translate") ? json_set(entry, "data", json_of_bytes(value)) : entry);
     } else if (flag_on("raw")) {
         output_raw(value);
     } else {
@@ -316,9 +359,51 @@ static void run_update(void)
 static void run_purge(void)
 {
     subject_of(operand(1), false);
-    output_confirm("delete key %s of bucket %s with its history", operand(1), operand(0));
+    question_confirm("delete key %s of bucket %s with its history", operand(1), operand(0));
     put(SLICE_LIT("NATS/1.0\r\nKV-Operation: PURGE\r\nNats-Rollup: sub\r\n\r\n"), SLICE_EMPTY);
     output_line("%s > %s was purged", operand(0), operand(1));
+}
+
+/* The earlier value becomes a new revision, so the history shows the revert. */
+static void run_revert(void)
+{
+    slice earlier = entry_of(operand_number(2, "REVISION")), last = find_entry(0);
+    question_confirm("replace revision %lld of key %s of bucket %s by the value of revision %s",
+                     (long long)json_get_int(last, "seq"), operand(1), operand(0), operand(2));
+    slice ack = put_after(json_get_int(last, "seq"), json_get_bytes(earlier, "data"));
+    if (ack.len == 0)
+        cli_fail(CLI_FAILED, "%s > %s was changed by someone else meanwhile, and was not reverted",
+                 operand(0), operand(1));
+    print_revision(ack);
+}
+
+/* Each purge ends at the key's marker, so a value that is put meanwhile stays. */
+static void run_compact(void)
+{
+    static struct listing keys; /* It stays reachable if a failure ends the process. */
+    long long deleted = 0, purged = 0;
+    int64_t young = env_wall_ns(cli_env()) - flag_number("older-than", 1800 * CLI_SECOND);
+    slice all = stored_subject_of(">", true), prefix = slice_first(all, all.len - 1);
+    collect_keys(&keys, NULL);
+    for (const struct listed_key *key = keys.first; key != NULL; key = key->next)
+        deleted += !key->has_value;
+    if (deleted > 0)
+        question_confirm("remove the history of the %lld deleted keys of bucket %s", deleted, operand(0));
+    for (const struct listed_key *key = keys.first; key != NULL; key = key->next) {
+        if (key->has_value)
+            continue;
+        struct arena *outer = cli_scope_begin();
+        slice request =
+            cli_format("{\"filter\":%.*s,\"seq\":%llu}",
+                       CLI_S(json_of_text(cli_format("%.*s%.*s", CLI_S(prefix), CLI_S(key->item.key)))),
+                       (unsigned long long)key->revision + (key->time <= young));
+        if (key->revision > 1 || key->time <= young) /* The Go server takes a sequence of 1 for "all". */
+            purged =
+                api_sum(purged, json_get_int(bucket_call(BUCKET_KV, operand(0), "PURGE", request), "purged"));
+        cli_scope_end(outer);
+    }
+    table_free_items(&keys.by_name);
+    output_line("Removed %lld entries of %lld deleted keys from bucket %s", purged, deleted, operand(0));
 }
 
 static void run_info(void)
@@ -370,7 +455,7 @@ static void run_del(void)
         return;
     }
     entry_of(0);
-    output_confirm("delete key %s of bucket %s", operand(1), bucket_operand());
+    question_confirm("delete key %s of bucket %s", operand(1), bucket_operand());
     put(SLICE_LIT("NATS/1.0\r\nKV-Operation: DEL\r\n\r\n"), SLICE_EMPTY);
     output_line("%s > %s was deleted", bucket_operand(), operand(1));
 }
@@ -386,7 +471,8 @@ static bool print_entry(void *ctx, const struct nats_message *m, const struct co
                               bucket_operand(), CLI_S(key_of(m->subject)),
                               slice_eq_str(operation, "PUT") ? ": " : ""),
                    false);
-    output_escaped(stdout, m->payload, false);
+    output_escaped(stdout, slice_eq_str(operation, "PUT") ? translate(m->subject, m->payload) : m->payload,
+                   false);
     putchar('\n');
     output_flush();
     return --*left != 0;
@@ -406,17 +492,22 @@ static void run_watch(void)
 
 const struct command kv_commands[] = {
     {"add new", "BUCKET", run_add, add_flags, NULL, "Create a bucket.", NULL},
+    {"edit", "BUCKET", run_edit, add_flags, edit_flags, "Change a bucket's settings.", NULL},
     {"ls list", "[BUCKET] [PATTERN]", run_ls, ls_flags, NULL, "List the buckets, or the keys of one.", NULL},
     {"info status view", "BUCKET", run_info, json_flags, NULL, "Show a bucket's settings and size.", NULL},
-    {"put", "BUCKET KEY [VALUE]", run_put, NULL, NULL,
+    {"put", "BUCKET KEY [VALUE]", run_put, put_flags, NULL,
      "Set a key. Without VALUE it is read from the standard input.", NULL},
     {"get", "BUCKET KEY", run_get, get_flags, NULL, "Show a key's value.", NULL},
-    {"create", "BUCKET KEY [VALUE]", run_create, NULL, NULL, "Set a key only if it has no value.", NULL},
-    {"update", "BUCKET KEY VALUE REVISION", run_update, NULL, NULL,
+    {"create", "BUCKET KEY [VALUE]", run_create, put_flags, NULL, "Set a key only if it has no value.", NULL},
+    {"update", "BUCKET KEY VALUE REVISION", run_update, put_flags, NULL,
      "Set a key only if this is its last revision.", NULL},
     {"history", "BUCKET KEY", run_history, json_flags, NULL, "Show the revisions that are kept of a key.",
      NULL},
-    {"purge", "BUCKET KEY", run_purge, del_flags, NULL, "Delete a key and its history.", NULL},
+    {"revert", "BUCKET KEY REVISION", run_revert, del_flags, NULL,
+     "Set a key to the value of an earlier revision.", NULL},
+    {"compact", "BUCKET", run_compact, compact_flags, NULL,
+     "Remove the history and the markers of deleted keys.", NULL},
+    {"purge", "BUCKET KEY", run_purge, del_flags, put_flags, "Delete a key and its history.", NULL},
     {"del rm", "BUCKET [KEY]", run_del, del_flags, NULL, "Delete a key, or the bucket.", NULL},
     {"watch", "BUCKET [PATTERN]", run_watch, watch_flags, NULL, "Print the values, and then each change.",
      NULL},

@@ -4,6 +4,7 @@
 #include "server/cli/output.h"
 #include "server/cli/settings.h"
 #include "server/cli/table.h"
+#include "server/cli/translate.h"
 
 #include <fcntl.h>
 #include <unistd.h>
@@ -25,5 +26,5 @@ int main(int argc, char **argv)
     c->run();
     connection_close();
     output_flush();
-    return 0;
+    return translate_has_failed() ? CLI_FAILED : 0;
 }

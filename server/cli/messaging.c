@@ -7,6 +7,7 @@
 #include "server/cli/reader.h"
 #include "server/cli/settings.h"
 #include "server/cli/template.h"
+#include "server/cli/translate.h"
 
 #include <unistd.h>
 
@@ -20,7 +21,8 @@ enum { FLUSH_EVERY = 4096 };
 const struct flag pub_flags[] = {
     FLAG_HEADER,
     {"reply", FLAG_TEXT, "SUBJECT", NULL, "set the reply subject"},
-    {"count", FLAG_NUMBER, "N", NULL, "publish N messages; {{Count}} in the body or a header is the number"},
+    {"count", FLAG_NUMBER, "N", NULL,
+     "publish N messages; {{Count}} in the subject, the body or a header is the number"},
     {"sleep", FLAG_DURATION, "DURATION", NULL, "wait between messages"},
     {"jetstream J", FLAG_SWITCH, NULL, NULL, "wait for the acknowledgement of a stream"},
     {"force-stdin", FLAG_SWITCH, NULL, NULL, "read the body from the standard input, even from a terminal"},
@@ -42,6 +44,7 @@ const struct flag sub_flags[] = {
     {"since", FLAG_DURATION, "DURATION", NULL, "... from the first message that is younger than this"},
     {"terminate-at-end T", FLAG_SWITCH, NULL, NULL, "... and exit after its last message"},
     FLAG_RAW,
+    FLAG_TRANSLATE,
     FLAGS_END,
 };
 
@@ -51,6 +54,7 @@ const struct flag request_flags[] = {
     {"replies", FLAG_NUMBER, "N", NULL, "wait for N replies; 0: for all that come within the timeout"},
     {"force-stdin", FLAG_SWITCH, NULL, NULL, "read the body from the standard input, even from a terminal"},
     FLAG_RAW,
+    FLAG_TRANSLATE,
     FLAGS_END,
 };
 
@@ -69,6 +73,11 @@ static slice body_of(slice input, int64_t n)
     return operand(1) != NULL ? template_fill(slice_str(operand(1)), n, NULL) : input;
 }
 
+static slice subject_of(int64_t n)
+{
+    return connection_subject(cli_str(template_fill(slice_str(operand(0)), n, NULL)), false);
+}
+
 static slice read_input(void)
 {
     bool wanted = flag_on("force-stdin") || !isatty(STDIN_FILENO);
@@ -85,7 +94,7 @@ static void print_ack(slice ack)
 
 void run_pub(void)
 {
-    slice subject = connection_subject(operand(0), false), headers = given_headers();
+    slice first = subject_of(1), headers = given_headers();
     slice reply = flag_given("reply") ? connection_subject(flag_text("reply"), false) : SLICE_EMPTY;
     int64_t count = flag_number("count", 1), pause = flag_number("sleep", 0), bytes = 0;
     if (reply.len > 0 && flag_on("jetstream"))
@@ -94,7 +103,7 @@ void run_pub(void)
     connection_info();
     for (int64_t n = 1; n <= count || count < 0; n++) {
         struct arena *outer = cli_scope_begin();
-        slice body = body_of(input, n);
+        slice subject = n == 1 ? first : subject_of(n), body = body_of(input, n);
         bytes += (int64_t)body.len;
         if (flag_on("jetstream"))
             print_ack(api_publish(subject, template_fill(headers, n, NULL), body));
@@ -113,14 +122,14 @@ void run_pub(void)
     if (flag_on("quiet") || flag_on("jetstream"))
         return;
     if (count == 1)
-        output_line("Published %lld bytes to %.*s", (long long)bytes, CLI_S(subject));
+        output_line("Published %lld bytes to %.*s", (long long)bytes, CLI_S(first));
     else
-        output_line("Published %lld messages to %.*s", (long long)count, CLI_S(subject));
+        output_line("Published %lld messages to %s", (long long)count, operand(0));
 }
 
-static void print_raw(slice payload)
+static void print_raw(const struct nats_message *m)
 {
-    output_raw(payload);
+    output_raw(translate(m->subject, m->payload));
     output_raw(SLICE_LIT("\n"));
 }
 
@@ -133,7 +142,7 @@ static void print_received(const struct nats_message *m, int64_t n)
         output_escaped(stdout, m->reply, false);
     }
     putchar('\n');
-    output_message(m->headers, flag_on("headers-only") ? SLICE_EMPTY : m->payload);
+    output_message(m->headers, flag_on("headers-only") ? SLICE_EMPTY : translate(m->subject, m->payload));
 }
 
 /* Returns the deliver policy that a flag names, or NULL. */
@@ -177,12 +186,12 @@ static bool print_stored(void *ctx, const struct nats_message *m, const struct c
     int64_t *shown = ctx;
     ++*shown;
     if (flag_on("raw")) {
-        print_raw(m->payload);
+        print_raw(m);
     } else {
         output_line("[#%lld] %.*s, sequence %llu at %.*s", (long long)*shown, CLI_S(m->subject),
                     (unsigned long long)place->stream_seq,
                     CLI_S(output_time(time_text(place->timestamp, time))));
-        output_message(m->headers, m->payload);
+        output_message(m->headers, flag_on("headers-only") ? SLICE_EMPTY : translate(m->subject, m->payload));
     }
     output_flush();
     return *shown != flag_number("count", 0);
@@ -235,7 +244,7 @@ void run_sub(void)
         if (!got && count > 0)
             cli_fail(CLI_NO_REPLY, "%lld of %lld messages came in time", (long long)n - 1, (long long)count);
         if (got && flag_on("raw"))
-            print_raw(m.payload);
+            print_raw(&m);
         else if (got)
             print_received(&m, n);
         output_flush();
@@ -256,9 +265,9 @@ static void request_once(slice subject, slice headers, slice body)
         if (m.status == STATUS_NO_RESPONDERS)
             cli_fail(CLI_NO_REPLY, "no responders on %.*s", CLI_S(subject));
         if (flag_on("raw"))
-            print_raw(m.payload);
+            print_raw(&m);
         else
-            output_message(m.headers, m.payload);
+            output_message(m.headers, translate(subject, m.payload));
         output_flush();
     }
     if (got == 0 || got < wanted)
@@ -268,11 +277,11 @@ static void request_once(slice subject, slice headers, slice body)
 
 void run_request(void)
 {
-    slice subject = connection_subject(operand(0), false), headers = given_headers(), input = read_input();
+    slice first = subject_of(1), headers = given_headers(), input = read_input();
     connection_info();
     for (int64_t n = 1; n <= flag_number("count", 1); n++) {
         struct arena *outer = cli_scope_begin();
-        request_once(subject, template_fill(headers, n, NULL), body_of(input, n));
+        request_once(n == 1 ? first : subject_of(n), template_fill(headers, n, NULL), body_of(input, n));
         cli_scope_end(outer);
     }
 }

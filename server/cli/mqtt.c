@@ -8,12 +8,16 @@
 
 #include "jetstream/mqtt_queues/wire.h"
 #include "mqtt/format/topic.h"
+#include "server/cli/question.h"
 #include "store/format/hash.h"
 
 #define SESSIONS "$MQTT_sess"
 
 static const struct flag ls_flags[] = {FLAG_JSON, FLAGS_END};
-static const struct flag rm_flags[] = {FLAG_FORCE, FLAGS_END};
+static const struct flag rm_flags[] = {
+    {"connected", FLAG_SWITCH, NULL, NULL, "without a system account, also if the client may be connected"},
+    FLAG_FORCE,
+    FLAGS_END};
 
 /* A message of SESSIONS: the record of a session, or its membership in the group of a shared subscription. */
 struct stored {
@@ -126,10 +130,10 @@ static slice topic_filter_of(slice subject)
 /* Returns the array of the session's topic filters. */
 static slice filters_of(slice record)
 {
-    slice filters = SLICE_LIT("[]");
+    struct json_list filters = json_list_new();
     for (struct json_walk w = json_walk_of(json_get(record, "subs")); json_next(&w);)
-        filters = json_push(filters, json_of_text(topic_filter_of(w.key)));
-    return filters;
+        json_list_add(&filters, json_of_text(topic_filter_of(w.key)));
+    return json_list_end(&filters);
 }
 
 /* Sends a request about the session's queue (jetstream/mqtt_queues/wire.h). Returns "{}" if there is no
@@ -301,6 +305,38 @@ static bool await_connections(slice inbox, struct nats_message *m)
     return m->status != STATUS_NO_RESPONDERS;
 }
 
+/* Without a system account no server lists its connections. So this asks the one that wrote the record, which
+ * replies only to a subject with the prefix of MQTT's own requests (mqtt/session/takeover.c). A session stays
+ * open for a moment after its client has left. */
+static void need_closed_session(slice id, slice origin)
+{
+    enum { POLLS = 10 };
+    char hash[QUEUE_NAME];
+    if (origin.len == 0 || flag_on("connected"))
+        return;
+    hash_name8(id, hash);
+    slice inbox = cli_format("$MQTT.JSA.commands.PR.%.*s", CLI_S(cli_random_text(22)));
+    slice subject = connection_subject(
+        cli_str(cli_format("$MQTT.JSA.%.*s.PR.open.%.*s", CLI_S(origin), (int)sizeof hash, hash)), false);
+    unsigned sid = connection_subscribe(inbox, NULL);
+    for (int i = 0; i < POLLS; i++, connection_sleep(CLI_SECOND / 10)) {
+        struct nats_message m;
+        bool got;
+        connection_publish(subject, inbox, SLICE_EMPTY, SLICE_EMPTY);
+        for (int64_t deadline = connection_deadline();
+             (got = connection_next(&m, deadline)) && m.sid != sid;) {
+        }
+        if (!got)
+            break;
+        if (m.status == STATUS_NO_RESPONDERS || json_get_bool(m.payload, "success"))
+            return;
+    }
+    cli_fail(
+        CLI_FAILED,
+        "the client %s is connected, or its server is too old to say; --connected ends the session anyway",
+        operand(0));
+}
+
 /* Asks the servers for the account's connections with this client ID. If the record shows no disconnect, the
  * server that wrote it must reply, or be gone. */
 static void need_disconnected(slice id, slice record)
@@ -311,7 +347,7 @@ static void need_disconnected(slice id, slice record)
     connection_publish(SLICE_LIT("$SYS.REQ.ACCOUNT.PING.CONNZ"), inbox, SLICE_EMPTY,
                        json_set(SLICE_LIT("{}"), "mqtt_client", json_of_text(id)));
     if (!await_connections(inbox, &m)) {
-        cli_note("a server without a system account does not report whether the client is connected");
+        need_closed_session(id, origin);
         return;
     }
     do
@@ -417,7 +453,7 @@ static void run_rm(void)
                  "the Go server keeps sessions in its memory, so only their clients can end them");
     struct stored session = find_session(id);
     slice record = session.json, address = SLICE_EMPTY;
-    output_confirm("end the MQTT session %s, with its queued messages", operand(0));
+    question_confirm("end the MQTT session %s, with its queued messages", operand(0));
     need_disconnected(id, record);
     for (struct json_walk w = json_walk_of(json_get(record, "cons")); json_next(&w);)
         delete_consumer("$MQTT_msgs", json_get_text(w.value, "durable_name"));

@@ -154,25 +154,6 @@ void output_table_print(const struct output_table *t, const char *empty)
     }
 }
 
-void output_confirm(const char *fmt, ...)
-{
-    char what[LINE_BYTES], answer[16];
-    va_list args;
-    if (flag_on("force"))
-        return;
-    va_start(args, fmt);
-    vsnprintf(what, sizeof what, fmt, args);
-    va_end(args);
-    if (!isatty(STDIN_FILENO))
-        cli_fail(CLI_USAGE, "without a terminal, --force is needed to %s", what);
-    fflush(stdout);
-    fputs("Really ", stderr);
-    terminal_escape(stderr, slice_str(what), false);
-    fputs("? [y/N] ", stderr);
-    if (fgets(answer, sizeof answer, stdin) == NULL || (answer[0] != 'y' && answer[0] != 'Y'))
-        cli_fail(CLI_FAILED, "nothing was changed");
-}
-
 static bool bar_shown;
 
 void output_progress_of(double share, slice text)

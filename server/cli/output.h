@@ -1,4 +1,4 @@
-/* output.h: what the client commands print for people: escaped text, tables, sizes, questions and progress.
+/* output.h: what the client commands print for people: escaped text, tables, sizes and progress.
  *
  * Every text that came from a server or another client passes output_escaped, so it cannot control the
  * terminal. Only output_raw writes bytes as they are. Returned texts live in the current scope (cli.h). */
@@ -40,9 +40,6 @@ struct output_table output_table_of(const char *titles);
 void output_table_add(struct output_table *t, const slice *cells);
 /* Prints the table, or `empty` if it has no rows. */
 void output_table_print(const struct output_table *t, const char *empty);
-
-/* Returns if --force is given or the user agrees. Otherwise, and without a terminal, it fails. */
-__attribute__((format(printf, 1, 2))) void output_confirm(const char *fmt, ...);
 
 /* Draws a bar on stderr if that is a terminal. A `total` of 0 is unknown. */
 void output_progress(uint64_t done, uint64_t total);

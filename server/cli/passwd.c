@@ -37,7 +37,7 @@ static slice password(void)
     return line;
 }
 
-static void run_passwd(void)
+void run_passwd(void)
 {
     int64_t cost = flag_number("cost", COST);
     if (cost < COST_MIN || cost > COST_MAX)
@@ -56,16 +56,9 @@ static void run_passwd(void)
     output_line("%s", hash);
 }
 
-static const struct flag flags[] = {
+const struct flag passwd_flags[] = {
     {"pass p", FLAG_TEXT, "TEXT", NULL, "the password, which other users can see here ($PASSWORD)"},
     {"generate g", FLAG_SWITCH, NULL, NULL, "choose a random password, and show it on the standard error"},
     {"cost c", FLAG_NUMBER, "N", NULL, "bcrypt's cost; each step doubles the time of a login (11)"},
     FLAGS_END,
-};
-
-const struct command server_commands[] = {
-    {"passwd mkpasswd pass password", "", run_passwd, flags, no_connection,
-     "Print the bcrypt hash of a password.\nIt asks for the password, or reads it from the standard input.",
-     NULL},
-    COMMANDS_END,
 };

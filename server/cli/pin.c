@@ -3,6 +3,7 @@
 #include "jetstream/config/metadata.h"
 #include "server/cli/api.h"
 #include "server/cli/arguments.h"
+#include "server/cli/bucket.h"
 #include "server/cli/json.h"
 
 #define PIN_PATH "metadata." JS_PIN_KEY
@@ -14,8 +15,9 @@ static bool names_pin(slice config)
 
 static bool has_new_setting(slice before, slice after)
 {
+    const struct json_index had = json_index_of(json_get(before, "metadata"));
     for (struct json_walk w = json_walk_of(json_get(after, "metadata")); json_next(&w);) {
-        slice was = json_get_key(json_get(before, "metadata"), w.key);
+        slice was = json_index_get(&had, w.key);
         if (js_metadata_is_setting(w.key) && !slice_eq(json_get_text(was, ""), json_get_text(w.value, "")))
             return true;
     }
@@ -29,6 +31,20 @@ slice pin_new_settings(slice before, slice after)
     return !names_pin(after) && has_new_setting(before, after)
                ? json_set(after, PIN_PATH, SLICE_LIT("\"true\""))
                : after;
+}
+
+static bool has_setting(slice config, const char *key)
+{
+    return json_get_key(json_get(config, "metadata"), slice_str(key)).len > 0;
+}
+
+/* In a bucket, values expire by design. */
+slice pin_expiry(const char *stream, slice before, slice after)
+{
+    bool wanted = has_setting(after, "midge.dead_letter") && !has_setting(before, "midge.dead_letter") &&
+                  !flag_given("expire-after") && !has_setting(after, "midge.expire_after") &&
+                  !slice_starts(slice_str(stream), SLICE_LIT(KV_PREFIX));
+    return wanted ? json_set(after, "metadata.midge.expire_after", SLICE_LIT("\"auto\"")) : after;
 }
 
 slice pin_repeat_removal(slice before, slice sent, slice info)

@@ -1,4 +1,4 @@
-/* pin.h: pins the `midge.` settings that a command's flags give to a stream or consumer, so that an
+/* pin.h: pins the `midge.` settings that a command gives to a stream or consumer, so that an
  * application's update does not remove them (docs/jetstream.md).
  *
  * Configurations are JSON texts. The functions run on the command's thread, and fail as api.h does. */
@@ -15,6 +15,9 @@
 /* Applies --pin and --no-pin to `after`, the configuration that the flags have made of `before`. Without
  * either flag it pins a new or changed setting, unless `after` names midge.pin. */
 slice pin_new_settings(slice before, slice after);
+/* Returns a consumer's configuration `after`. If that has a dead-letter subject which `before` lacks, the
+ * messages that max_age would remove become dead letters too, unless it says otherwise. */
+slice pin_expiry(const char *stream, slice before, slice after);
 /* A server with `pin_settings` pins a configuration whose update omits a setting. Returns the configuration
  * to send once more if that has undone a removal in `sent`, and otherwise an empty slice. `info` is the
  * reply. */

@@ -4,6 +4,7 @@
 #include "base/time_text.h"
 #include "server/cli/api.h"
 #include "server/cli/json.h"
+#include "server/cli/reader_private.h"
 
 #include <stdio.h>
 
@@ -123,8 +124,11 @@ static enum step pull(struct reader *r, unsigned sid)
     return expired && !r->o->follows ? STEP_LOST : step;
 }
 
-void reader_run(const struct reader_options *o)
+void reader_run(const struct reader_options *given)
 {
+    struct reader_options options = *given, *o = &options;
+    if (reader_run_by_gets(o))
+        return;
     struct reader r = {.o = o, .policy = o->policy, .next = o->start_seq, .active = cli_now()};
     enum step step = STEP_LOST;
     for (int failures = 0; step == STEP_LOST;) {

@@ -1,7 +1,8 @@
 /* reader.h: reads a stream's messages in order, from a chosen start.
  *
- * It pulls from an ephemeral consumer without acks. If a delivery is missing or the consumer is gone, for
- * example after a restart of the server, it creates another one at the next message. If the stream
+ * Reading removes nothing. Where a consumer could, the reader gets the messages one by one (reader_gets.c).
+ * Otherwise it pulls from an ephemeral consumer without acks. If a delivery is missing or the consumer is
+ * gone, for example after a restart of the server, it creates another one at the next message. If the stream
  * has been replaced meanwhile, a reader that follows it starts again with the `replay` policy.
  */
 #ifndef SERVER_CLI_READER_H

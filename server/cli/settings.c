@@ -1,6 +1,7 @@
 #include "server/cli/settings.h"
 
 #include "server/cli/json.h"
+#include "server/cli/secret.h"
 #include "server/cli/table.h"
 
 #include <stdlib.h>
@@ -11,7 +12,7 @@
 #define ROW(names, kind, value, help) {names, kind, value, NULL, help},
 const struct flag connection_flags[] = {CONNECTION_OPTIONS(ROW) FLAGS_END};
 
-static const char *variable(const char *name)
+const char *settings_variable(const char *name)
 {
     const char *value = name == NULL ? NULL : getenv(name);
     return value != NULL && value[0] != '\0' ? value : NULL;
@@ -19,12 +20,12 @@ static const char *variable(const char *name)
 
 static const char *given(const char *flag, const char *name)
 {
-    return flag_given(flag) ? flag_text(flag) : variable(name);
+    return flag_given(flag) ? flag_text(flag) : settings_variable(name);
 }
 
 const char *settings_path(const char *name)
 {
-    const char *root = variable("XDG_CONFIG_HOME"), *home = variable("HOME");
+    const char *root = settings_variable("XDG_CONFIG_HOME"), *home = settings_variable("HOME");
     root = root != NULL ? root : cli_str(cli_format("%s/.config", home != NULL ? home : "/nonexistent"));
     return cli_str(cli_format("%s/nats/%s", root, name));
 }
@@ -56,20 +57,12 @@ static slice read_context(void)
     if (access(path, F_OK) != 0)
         cli_fail(CLI_USAGE, "there is no context \"%s\": %s is missing", name, path);
     slice json = json_read_file(path, SETTINGS_CONTEXT_MAX, CLI_USAGE);
-    if (json_get_text(json, "socks_proxy").len > 0 || json_get_text(json, "nsc").len > 0)
-        cli_fail(CLI_USAGE, "the context %s uses socks_proxy or nsc, which midge does not support", path);
+    for (slice rest = SLICE_LIT("socks_proxy nsc"); rest.len > 0;) {
+        const char *key = cli_str(cli_split(&rest, ' '));
+        if (json_get_text(json, key).len > 0)
+            cli_fail(CLI_USAGE, "the context %s uses %s, which midge does not support", path, key);
+    }
     return json;
-}
-
-static const char *saved(slice context, const char *key)
-{
-    slice text = json_get_text(context, key);
-    if (!slice_starts(text, SLICE_LIT("env://")))
-        return text.len == 0 ? NULL : cli_str(text);
-    const char *name = cli_str(slice_from(text, strlen("env://")));
-    if (variable(name) == NULL)
-        cli_fail(CLI_USAGE, "the context takes its %s from the variable %s, which is not set", key, name);
-    return variable(name);
 }
 
 /* Replaces $NAME and ${NAME} if that variable is set. */
@@ -80,48 +73,119 @@ static const char *expand(const char *path)
         size_t brace = path[1] == '{', len = *path != '$' ? 0 : strspn(path + 1 + brace, VARIABLE_BYTES);
         const char *value = len == 0 || (brace && path[2 + len] != '}')
                                 ? NULL
-                                : variable(cli_str(slice_make(path + 1 + brace, len)));
+                                : settings_variable(cli_str(slice_make(path + 1 + brace, len)));
         codec_out_put(&out, value != NULL ? slice_str(value) : slice_make(path, 1));
         path += value != NULL ? 1 + len + 2 * brace : 1;
     }
     return cli_str(codec_out_slice(&out));
 }
 
-static const char *setting(const char *flag, const char *name, slice context, const char *key)
+/* A context may name a file as "~/x", "$HOME/x" or "file:///x". Other references are left to secret_read. */
+static const char *path_of(const char *source, bool in_context)
 {
-    const char *value = given(flag, name);
-    return value != NULL ? value : saved(context, key);
+    const char *home = settings_variable("HOME");
+    if (slice_starts(slice_str(source), SLICE_LIT(SECRET_FILE_SCHEME)))
+        source += strlen(SECRET_FILE_SCHEME);
+    source = in_context ? expand(source) : source;
+    return home != NULL && strncmp(source, "~/", 2) == 0 ? cli_str(cli_format("%s%s", home, source + 1))
+                                                         : source;
 }
 
-/* A context may name a file as "~/x", "$HOME/x" or "file:///x". dial.c reads credentials from "env://NAME".
- */
+static const char *setting(const char *flag, const char *name, slice context, const char *key)
+{
+    const char *value = given(flag, name), *saved = cli_str(json_get_text(context, key));
+    if (value != NULL || saved[0] == '\0')
+        return value;
+    if (!secret_is_reference(saved))
+        return saved;
+    slice text = secret_read(path_of(saved, true), cli_str(cli_format("the context's %s", key)));
+    while (text.len > 0 && (text.ptr[text.len - 1] == '\n' || text.ptr[text.len - 1] == '\r'))
+        text.len--;
+    return cli_str(text);
+}
+
 static const char *file_setting(const char *flag, const char *name, slice context, const char *key)
 {
-    const char *path = given(flag, name), *home = variable("HOME"),
-               *in_context = cli_str(json_get_text(context, key));
-    if (path == NULL && in_context[0] != '\0')
-        path = expand(in_context);
-    if (path != NULL && strncmp(path, "file://", strlen("file://")) == 0)
-        path += strlen("file://");
-    if (path != NULL && home != NULL && strncmp(path, "~/", 2) == 0)
-        return cli_str(cli_format("%s%s", home, path + 1));
+    const char *path = given(flag, name), *saved = cli_str(json_get_text(context, key));
+    return path != NULL ? path_of(path, false) : saved[0] != '\0' ? path_of(saved, true) : NULL;
+}
+
+static const char *tls_setting(const char *flag, const char *name, slice context, const char *key)
+{
+    const char *path = file_setting(flag, name, context, key);
+    if (path != NULL)
+        secret_need_path(path, cli_str(cli_format("--%s", flag)));
     return path;
 }
 
-static void read_login(struct settings *s, slice context)
+/* A token that a context takes from a file is read at each connect. */
+static void read_user_and_token(struct settings *s, slice context)
 {
+    bool in_file = slice_starts(json_get_text(context, "token"), SLICE_LIT(SECRET_FILE_SCHEME));
     s->user = setting("user", "NATS_USER", context, "user");
     s->password = setting("password", "NATS_PASSWORD", context, "password");
-    s->token = setting("token", "NATS_TOKEN", context, "token");
-    s->token_file = file_setting("token-file", "NATS_TOKEN_FILE", context, "token_file");
+    s->token = setting("token", "NATS_TOKEN", in_file ? SLICE_EMPTY : context, "token");
+    s->token_file = file_setting("token-file", "NATS_TOKEN_FILE", context, in_file ? "token" : "token_file");
     if (flag_given("token") && flag_given("token-file"))
         cli_fail(CLI_USAGE, "--token and --token-file exclude each other");
     if (flag_given("token") || (flag_given("user") && !flag_given("token-file")))
         s->token_file = NULL;
+}
+
+static void read_keys(struct settings *s, slice context)
+{
     s->creds = file_setting("creds", "NATS_CREDS", context, "creds");
     s->nkey = file_setting("nkey", "NATS_NKEY", context, "nkey");
     s->jwt = setting("jwt", "NATS_JWT", context, "user_jwt");
     s->seed = setting("seed", "NATS_SEED", context, "user_seed");
+}
+
+static void read_login(struct settings *s, slice context)
+{
+    read_user_and_token(s, SLICE_EMPTY);
+    read_keys(s, SLICE_EMPTY);
+    if (s->user != NULL || s->creds != NULL || s->nkey != NULL || s->jwt != NULL || s->seed != NULL)
+        return;
+    read_keys(s, context);
+    if (s->token == NULL && s->token_file == NULL)
+        read_user_and_token(s, context);
+}
+
+/* Warns of the variables that take the command to another server or account than --context names. A password
+ * that the context lacks only completes its login. */
+static bool note_overrides(const struct settings *s, slice context)
+{
+    const struct {
+        const char *flag, *variable, *key, *value;
+    } all[] = {{"server", "NATS_URL", "url", s->urls},
+               {"user", "NATS_USER", "user", s->user},
+               {"password", "NATS_PASSWORD", "password",
+                json_get_text(context, "password").len > 0 ? s->password : NULL},
+               {"token", "NATS_TOKEN", "token", s->token},
+               {"token-file", "NATS_TOKEN_FILE", "token_file", s->token_file},
+               {"creds", "NATS_CREDS", "creds", s->creds},
+               {"nkey", "NATS_NKEY", "nkey", s->nkey},
+               {"jwt", "NATS_JWT", "user_jwt", s->jwt},
+               {"seed", "NATS_SEED", "user_seed", s->seed},
+               {"tlscert", "NATS_CERT", "cert", s->cert}};
+    slice names = SLICE_EMPTY;
+    size_t count = 0;
+    bool server = false;
+    for (size_t i = 0; i < sizeof all / sizeof all[0] && flag_given("context") && context.len > 0; i++) {
+        slice saved = json_get_text(context, all[i].key);
+        if (all[i].value == NULL || flag_given(all[i].flag) || settings_variable(all[i].variable) == NULL ||
+            slice_eq_str(saved, all[i].value) || slice_eq(saved, cli_format("env://%s", all[i].variable)))
+            continue;
+        names = cli_format("%.*s%s%s", CLI_S(names), count++ > 0 ? ", " : "", all[i].variable);
+        server = server || i == 0;
+    }
+    if (count > 0)
+        cli_note("%.*s %s the %s of the context %s", CLI_S(names), count == 1 ? "overrides" : "override",
+                 !server      ? "login"
+                 : count == 1 ? "server"
+                              : "server and the login",
+                 flag_text("context"));
+    return count > 0;
 }
 
 static void read_prefixes(struct settings *s, slice context)
@@ -143,14 +207,11 @@ const struct settings *settings_get(void)
     if (s.urls != NULL)
         return &s;
     slice context = read_context();
-    const char *timeout = variable("NATS_TIMEOUT");
-    read_login(&s, SLICE_EMPTY);
-    if (s.user == NULL && s.token == NULL && s.token_file == NULL && s.creds == NULL && s.nkey == NULL &&
-        s.jwt == NULL && s.seed == NULL)
-        read_login(&s, context);
-    s.cert = file_setting("tlscert", "NATS_CERT", context, "cert");
-    s.key = file_setting("tlskey", "NATS_KEY", context, "key");
-    s.ca = file_setting("tlsca", "NATS_CA", context, "ca");
+    const char *timeout = settings_variable("NATS_TIMEOUT");
+    read_login(&s, context);
+    s.cert = tls_setting("tlscert", "NATS_CERT", context, "cert");
+    s.key = tls_setting("tlskey", "NATS_KEY", context, "key");
+    s.ca = tls_setting("tlsca", "NATS_CA", context, "ca");
     if ((s.cert == NULL) != (s.key == NULL))
         cli_fail(CLI_USAGE, "--tlscert and --tlskey are needed together");
     s.tls_first = flag_given("tlsfirst") ? flag_on("tlsfirst") : json_get_bool(context, "tls_first");
@@ -163,9 +224,9 @@ const struct settings *settings_get(void)
     if (s.timeout <= 0)
         cli_fail(CLI_USAGE, "the timeout must be above 0");
     s.urls = setting("server", "NATS_URL", context, "url");
-    if (flag_given("context") && !flag_given("server") && variable("NATS_URL") != NULL &&
-        json_get_text(context, "url").len > 0 && !slice_eq_str(json_get_text(context, "url"), s.urls))
-        cli_note("NATS_URL overrides the server of the context %s", flag_text("context"));
+    s.overrides_context = note_overrides(&s, context);
+    if (settings_variable("NATS_SOCKS_PROXY") != NULL)
+        cli_note("warning: midge does not support NATS_SOCKS_PROXY, and connects directly");
     if (s.urls == NULL)
         s.urls = "127.0.0.1:4222";
     return &s;

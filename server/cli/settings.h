@@ -1,7 +1,8 @@
 /* settings.h: where and as whom the client commands connect.
  *
  * A flag wins over its NATS_* variable, and that over the saved context of the `nats` tool. If a flag or a
- * variable names any credentials, none of the context's are used. */
+ * variable names a user, a JWT or a seed, none of the context's credentials are used. A token replaces only
+ * the context's user and token, because an auth callout may need it beside a JWT. */
 #ifndef SERVER_CLI_SETTINGS_H
 #define SERVER_CLI_SETTINGS_H
 
@@ -16,8 +17,13 @@ struct settings {
     const char *api_prefix; /* "$JS.API", or that of a domain or an import */
     bool api_imported;      /* the prefix was given as such, so it may lead to another account */
     bool tls_first;
-    int64_t timeout; /* ns */
+    bool overrides_context; /* a variable replaces the server or the login of the context that --context names
+                             */
+    int64_t timeout;        /* ns */
 };
+
+/* Returns the variable's value, or NULL if it is not set or empty. `name` may be NULL. */
+const char *settings_variable(const char *name);
 
 /* The flags that every client command takes. */
 extern const struct flag connection_flags[];

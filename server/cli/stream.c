@@ -1,11 +1,13 @@
 /* midge stream: creating, showing, changing and deleting streams. backup.c has backups. */
-#include "jetstream/config/errors.h"
+#include "jetstream/config/tier_settings.h"
 #include "server/cli/api.h"
 #include "server/cli/commands.h"
-#include "server/cli/declare/config.h"
 #include "server/cli/json.h"
 #include "server/cli/output.h"
 #include "server/cli/pin.h"
+#include "server/cli/question.h"
+#include "server/cli/stream_change.h"
+#include "server/cli/translate.h"
 
 #include <midge/duration.h>
 
@@ -38,6 +40,7 @@ static const struct flag config_flags[] = {
     {"republish-source", FLAG_TEXT, "SUBJECT", "republish.src",
      "publish the stored messages of this subject again"},
     {"republish-destination", FLAG_TEXT, "SUBJECT", "republish.dest", "... to this subject"},
+    {"republish-headers", FLAG_SWITCH, NULL, "republish.headers_only", "... without their payloads"},
     {"transform-source", FLAG_TEXT, "SUBJECT", "subject_transform.src", "store the messages of this subject"},
     {"transform-destination", FLAG_TEXT, "SUBJECT", "subject_transform.dest", "... under this subject"},
     {"metadata", FLAG_PAIRS, "KEY=VALUE", "metadata", "set metadata; may be repeated"},
@@ -53,6 +56,11 @@ static const struct flag config_flags[] = {
      "let a mirror answer its origin's direct gets"},
     {"allow-rollup", FLAG_SWITCH, NULL, "allow_rollup_hdrs", "allow the header Nats-Rollup"},
     {"allow-msg-ttl", FLAG_SWITCH, NULL, "allow_msg_ttl", "allow the header Nats-TTL"},
+    {"subject-del-markers-ttl", FLAG_DURATION, "DURATION", "subject_delete_marker_ttl",
+     "leave a marker for this long when max_age empties a subject"},
+    {"persist-mode", FLAG_CHOICE, "default|async", "persist_mode",
+     "async acknowledges a message before it is written"},
+    {"allow-fast", FLAG_SWITCH, NULL, "allow_batched", "allow fast batches"},
     {"allow-batch", FLAG_SWITCH, NULL, "allow_atomic", "allow atomic batches"},
     {"allow-counter", FLAG_SWITCH, NULL, "allow_msg_counter", "make its subjects counters"},
     {"allow-schedules", FLAG_SWITCH, NULL, "allow_msg_schedules", "allow scheduled messages"},
@@ -63,7 +71,8 @@ static const struct flag config_flags[] = {
     FLAGS_END,
 };
 
-static const struct flag add_flags[] = {{"defaults", FLAG_SWITCH, NULL, NULL, NULL}, FLAGS_END};
+static const struct flag add_flags[] = {{"defaults", FLAG_SWITCH, NULL, NULL, NULL}, FLAG_FORCE, FLAGS_END};
+static const struct flag seal_flags[] = {FLAG_FORCE, FLAG_JSON, FLAGS_END};
 static const struct flag edit_flags[] = {
     {"dry-run", FLAG_SWITCH, NULL, NULL, "show the changes, and make none"}, FLAG_FORCE, FLAGS_END};
 static const struct flag json_flags[] = {FLAG_JSON, FLAGS_END};
@@ -82,6 +91,7 @@ static const struct flag view_flags[] = {
     {"count", FLAG_NUMBER, "N", NULL, "show N messages (10); -1 shows all"},
     {"raw r", FLAG_SWITCH, NULL, NULL, "print only payloads, unescaped"},
     {"json j", FLAG_SWITCH, NULL, NULL, "print a line of JSON for each message"},
+    FLAG_TRANSLATE,
     FLAGS_END,
 };
 static const struct flag purge_flags[] = {
@@ -164,10 +174,7 @@ static slice with_flags(slice config)
     if (flag_given("subjects") && json_get_list(config, "subjects").len == 0 &&
         json_get(config, "sources").len + json_get(config, "mirror").len == 0)
         cli_fail(CLI_USAGE, "--subjects may be empty only for a stream with sources or a mirror");
-    int64_t age = flag_number("max-age", 0);
-    if (age > 0 && age < json_get_int(config, "duplicate_window") && !flag_given("dupe-window"))
-        config = json_set(config, "duplicate_window", json_of_int(age));
-    return with_tier(config);
+    return with_tier(stream_fit_window(config, "max-age"));
 }
 
 static void print_origin(const char *label, slice origin)
@@ -231,24 +238,41 @@ static void print_info(slice info)
     api_print_cluster(info);
 }
 
+static void print_result(slice info, const char *done)
+{
+    if (info.len > 0 && flag_on("json"))
+        print_info(info);
+    else if (info.len > 0)
+        output_line("Stream %.*s was %s", CLI_S(json_get_text(info, "config.name")), done);
+}
+
+static slice with_name(slice config, const char *name)
+{
+    return json_set(config, "name", json_of_text(slice_str(name)));
+}
+
 static void run_add(void)
 {
-    slice in_file = config_from_file(SLICE_LIT("{}")), config = with_flags(in_file);
+    slice config = with_flags(config_from_file(SLICE_LIT("{}")));
     const char *name =
         operand(0) != NULL ? operand_name(0, "stream") : cli_str(json_get_text(config, "name"));
     if (name[0] == '\0')
         cli_fail(CLI_USAGE, "usage: midge stream add STREAM");
-    config = json_set(config, "name", json_of_text(slice_str(name)));
-    slice pinned = pin_new_settings(in_file, config), suffix = cli_format("STREAM.CREATE.%s", name);
-    slice info = api_try(suffix, pinned);
-    /* A repeated command must match a stream that exists without a pin. */
-    if (api_error(info) == JS_ERR_STREAM_NAME_EXIST && !flag_given("pin") && !slice_eq(pinned, config))
-        info = api_try(suffix, config);
-    api_check(info, named(name));
-    if (flag_on("json"))
-        print_info(info);
-    else
-        output_line("Stream %s was created", name);
+    print_result(stream_create(named(name), with_name(config, name)), "created");
+}
+
+/* A stream cannot be created sealed, and two streams cannot share a subject. */
+static void run_copy(void)
+{
+    const char *from = operand_name(0, "stream"), *name = operand_name(1, "stream");
+    slice original = json_set(json_get(info_of(from), "config"), "sealed", SLICE_EMPTY);
+    slice config =
+        with_flags(config_from_file(json_set(original, "metadata." TIER_RECOVER_KEY, SLICE_EMPTY)));
+    if (json_item_count(json_get(config, "subjects")) > 0 &&
+        slice_eq(json_get(config, "subjects"), json_get(original, "subjects")))
+        cli_fail(CLI_USAGE, "stream %s keeps its subjects, so give the copy others with --subjects", from);
+    print_result(stream_create(named(name), with_name(config, name)),
+                 "created, without messages or consumers");
 }
 
 static void run_info(void)
@@ -299,9 +323,16 @@ static void run_ls(void)
     output_table_print(&t, "No streams");
 }
 
+static slice payload_of(slice message)
+{
+    return translate(json_get_text(message, "subject"), json_get_bytes(message, "data"));
+}
+
 static void print_stored(slice message)
 {
-    slice payload = json_get_bytes(message, "data");
+    slice payload = payload_of(message);
+    if (flag_on("json") && flag_given("translate"))
+        message = json_set(message, "data", json_of_bytes(payload));
     if (flag_on("json") || flag_on("raw")) {
         output_raw(flag_on("json") ? message : payload);
         output_raw(SLICE_LIT("\n"));
@@ -355,7 +386,7 @@ static void run_get(void)
     slice message =
         json_get(api_call(named(name), cli_format("STREAM.MSG.GET.%s", name), request), "message");
     if (flag_on("raw") && !flag_on("json"))
-        output_raw(json_get_bytes(message, "data"));
+        output_raw(payload_of(message));
     else
         print_stored(message);
 }
@@ -365,7 +396,7 @@ static void run_rmm(void)
     enum { API_SEQUENCE_NOT_FOUND = 10043 };
     const char *name = operand_name(0, "stream");
     long long seq = operand_number(1, "SEQUENCE");
-    output_confirm("delete message %lld of stream %s", seq, name);
+    question_confirm("delete message %lld of stream %s", seq, name);
     slice reply = api_try(cli_format("STREAM.MSG.DELETE.%s", name), cli_format("{\"seq\":%lld}", seq));
     slice why = json_get_text(reply, "error.description");
     if (api_error(reply) == API_SEQUENCE_NOT_FOUND || slice_eq_str(why, "stream store EOF") ||
@@ -378,29 +409,36 @@ static void run_rmm(void)
 static void run_edit(void)
 {
     const char *name = operand_name(0, "stream");
-    slice current = info_of(name), before = json_get(current, "config");
-    slice in_file = config_from_file(before);
-    slice after =
-        json_set(pin_new_settings(in_file, with_flags(in_file)), "name", json_of_text(slice_str(name)));
-    if (json_get(after, "mirror").len > 0 &&
-        json_get(after, "mirror_direct").len == 0) /* It follows the origin. */
-        after = json_set(after, "mirror_direct", json_get(before, "mirror_direct"));
-    struct config_changes changes =
-        config_compare(&(struct config_kind){.is_consumer = false}, before, after);
-    if (!config_note_changes(&changes) || flag_on("dry-run"))
-        return;
-    if (stream_changes_remove_messages(&changes, current)) {
-        output_confirm("change stream %s, which may remove messages", name);
-        api_check_unchanged(name, NULL, before);
+    slice info = info_of(name);
+    print_result(stream_update(named(name), info,
+                               with_name(with_flags(config_from_file(json_get(info, "config"))), name)),
+                 "updated");
+}
+
+static void run_seal(void)
+{
+    const char *name = operand_name(0, "stream");
+    slice info = info_of(name), config = json_get(info, "config");
+    if (!json_get_bool(config, "sealed")) {
+        question_confirm("seal stream %s with its %lld messages, which cannot be undone", name,
+                         (long long)json_get_int(info, "state.messages"));
+        api_check_unchanged(name, NULL, config);
+        info = api_call(named(name), cli_format("STREAM.UPDATE.%s", name),
+                        json_set(config, "sealed", SLICE_LIT("true")));
     }
-    slice info = api_call(named(name), cli_format("STREAM.UPDATE.%s", name), after);
-    slice again = pin_repeat_removal(before, after, info);
-    if (again.len > 0)
-        info = api_call(named(name), cli_format("STREAM.UPDATE.%s", name), again);
-    if (flag_on("json"))
-        print_info(info);
-    else
-        output_line("Stream %s was updated", name);
+    print_result(info, "sealed");
+}
+
+/* Returns a text such as "its 12 messages". A user who may not read the info, or is not asked, gets no
+ * number. */
+static const char *its_messages(const char *name)
+{
+    slice info = question_is_skipped() || !question_has_terminal()
+                     ? SLICE_EMPTY
+                     : api_optional(api_subject(cli_format("STREAM.INFO.%s", name)), SLICE_EMPTY);
+    return json_get(info, "state").len == 0
+               ? "its messages"
+               : cli_str(cli_format("its %lld messages", (long long)json_get_int(info, "state.messages")));
 }
 
 static void run_purge(void)
@@ -412,7 +450,8 @@ static void run_purge(void)
     if (flag_given("subject"))
         request =
             json_set(request, "filter", json_of_text(connection_subject(flag_only_text("subject"), true)));
-    output_confirm("purge %s messages of stream %s", slice_eq_str(request, "{}") ? "all" : "those", name);
+    question_confirm("purge stream %s of %s %s", name, slice_eq_str(request, "{}") ? "all" : "those among",
+                     its_messages(name));
     slice reply = api_call(named(name), cli_format("STREAM.PURGE.%s", name), request);
     if (flag_on("json"))
         json_print(json_set(reply, "type", SLICE_EMPTY));
@@ -423,7 +462,7 @@ static void run_purge(void)
 static void run_rm(void)
 {
     const char *name = operand_name(0, "stream");
-    output_confirm("delete stream %s with its messages and consumers", name);
+    question_confirm("delete stream %s with %s and its consumers", name, its_messages(name));
     api_call(named(name), cli_format("STREAM.DELETE.%s", name), SLICE_EMPTY);
     output_line("Stream %s was deleted", name);
 }
@@ -431,6 +470,7 @@ static void run_rm(void)
 static const struct flag get_flags[] = {
     {"last-for S", FLAG_TEXT, "SUBJECT", "last_by_subj", "the last message of this subject"},
     {"raw r", FLAG_SWITCH, NULL, NULL, "print only the payload, unescaped and without a newline"},
+    FLAG_TRANSLATE,
     FLAG_JSON,
     FLAGS_END,
 };
@@ -451,6 +491,11 @@ const struct command stream_commands[] = {
     {"view", "STREAM [COUNT]", run_view, view_flags, NULL, "Show messages without consuming them.", NULL},
     {"get", "STREAM [SEQUENCE]", run_get, get_flags, NULL, "Show one message.", NULL},
     {"edit update", "STREAM", run_edit, config_flags, edit_flags, "Change a stream's configuration.", NULL},
+    {"copy cp", "STREAM NEW_STREAM", run_copy, config_flags, add_flags,
+     "Create a stream with the configuration of another.\nIt copies no messages, unless you add --source "
+     "STREAM.",
+     NULL},
+    {"seal", "STREAM", run_seal, seal_flags, NULL, "Make a stream read-only for good.", NULL},
     {"purge", "STREAM", run_purge, purge_flags, NULL, "Delete a stream's messages.", NULL},
     {"rmm", "STREAM SEQUENCE", run_rmm, force_flags, NULL, "Delete and erase one message.", NULL},
     {"rm delete del", "STREAM", run_rm, force_flags, NULL, "Delete a stream.", NULL},

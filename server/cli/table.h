@@ -24,9 +24,9 @@
     X("object obj", "", NULL, NULL, NULL, "Keep files in object stores.", object_commands) \
     X("export", "", run_export, export_flags, NULL, \
       "Print the streams, consumers and buckets as a file.\n`midge apply` reads that file.", NULL) \
-    X("apply", "FILE", run_apply, apply_flags, NULL, \
-      "Create and update what such a file declares.\n" \
-      "It checks the whole file first, and deletes nothing. The FILE - is the standard input.", NULL) \
+    X("apply", "FILE...", run_apply, apply_flags, NULL, \
+      "Create and update what such files declare.\n" \
+      "It checks all of them first, and deletes nothing. The FILE - is the standard input.", NULL) \
     X("account a", "", NULL, NULL, NULL, "Show, back up and restore an account.", account_commands) \
     X("context ctx", "", NULL, NULL, NULL, "Save and select servers and logins.", context_commands) \
     X("cluster", "", NULL, NULL, NULL, "Show and administer a cluster.", cluster_commands) \
@@ -36,7 +36,7 @@
       "Measure a server, or compare two.\n" \
       "Without COMMAND it runs the common loads. It deletes the streams that it creates.", bench_commands) \
     X("top", "[SERVER]", run_top, top_flags, NULL, \
-      "Watch a server's connections and their rates.\n" \
+      "Watch a server's connections and their rates. The key q ends it.\n" \
       "A user of the system account sees all of them, and other users those of their account.", NULL) \
     X("events event e", "", run_events, events_flags, NULL, \
       "Print advisories as they happen.\n" \
@@ -45,7 +45,8 @@
     X("health", "[URL]", run_health, health_flags, NULL, \
       "Exit with 0 if a server is healthy.\nAn http or https URL names its monitoring port.", NULL) \
     X("token", "", NULL, NULL, NULL, "Check an OIDC token against a server's configuration.", token_commands) \
-    X("server srv", "", NULL, NULL, NULL, "Hash a password for a server's configuration.", server_commands) \
+    X("server srv", "", NULL, NULL, NULL, \
+      "List servers, report their load, try a mapping, or hash a password.", server_commands) \
     X("completion", "", NULL, NULL, NULL, "Print a shell's completion script.", completion_commands)
 
 /* The commands that are programs of their own. X(name, summary) */
@@ -69,7 +70,7 @@
     X("tlscert", FLAG_TEXT, "FILE", "client certificate ($NATS_CERT)") \
     X("tlskey", FLAG_TEXT, "FILE", "its private key ($NATS_KEY)") \
     X("tlsca", FLAG_TEXT, "FILE", "authorities to trust instead of the system's ($NATS_CA)") \
-    X("tlsfirst", FLAG_SWITCH, NULL, "begin TLS before the server's INFO") \
+    X("tlsfirst tls-first", FLAG_SWITCH, NULL, "begin TLS before the server's INFO") \
     X("context", FLAG_TEXT, "NAME", "a saved context ($NATS_CONTEXT; the selected one)") \
     X("no-context", FLAG_SWITCH, NULL, "use no saved context") \
     X("js-domain", FLAG_TEXT, "NAME", "JetStream domain") \

@@ -7,6 +7,8 @@
 #include "server/cli/commands.h"
 #include "server/cli/json.h"
 #include "server/cli/output.h"
+#include "server/cli/question.h"
+#include "server/cli/replaced.h"
 #include "server/cli/tier_bucket.h"
 #include "server/cli/tier_consumers.h"
 #include "tier/claim.h"
@@ -42,6 +44,8 @@ static const struct flag recover_flags[] = {
      "change nothing in the tier, as for a rehearsal or a staging system"},
     {"checkpoint", FLAG_TEXT, "NAME", NULL, "an older checkpoint, or one of several histories"},
     {"replace", FLAG_SWITCH, NULL, NULL, "first delete the existing stream, but none of its objects"},
+    FLAG_KEEP,
+    FLAG_KEEP_IN,
     {"consumers", FLAG_TEXT, "DIRECTORY", NULL,
      "take the consumers from this backup of the stream or its account"},
     {"max-age", FLAG_DURATION, "DURATION", "max_age", "the age at which a message is removed (as before)"},
@@ -373,7 +377,7 @@ static void run_prune(void)
         cli_fail(CLI_USAGE, "--all needs --id, which `midge tier ls` shows");
     size_t skipped, count = prune_all(false, &skipped);
     if (count > 0) {
-        output_confirm("delete %zu objects for good", count);
+        question_confirm_local("delete %zu objects for good", count);
         count = prune_all(true, &skipped);
     }
     output_line("Deleted %zu objects from the tier", count);
@@ -486,8 +490,8 @@ static void run_take_over(void)
 {
     const char *name = operand_name(0, "stream");
     slice tier = running_tier(name);
-    output_confirm("make stream %s the only owner of its objects, and give up what any other copy has added",
-                   name);
+    question_confirm(
+        "make stream %s the only owner of its objects, and give up what any other copy has added", name);
     slice config = json_get(info_of(name), "config");
     if (metadata_of(config, TIER_RECOVER_KEY).len > 0) /* `recover` was interrupted. */
         end_recovery(name, config);
@@ -511,7 +515,7 @@ static void run_reclaim(void)
     slice tier = running_tier(name);
     if (json_get(tier, "read_only").len + json_get(tier, "borrowed").len > 0)
         cli_fail(CLI_FAILED, "stream %s does not own its objects; see `midge tier take-over`", name);
-    output_confirm("delete the removed data of stream %s for good", name);
+    question_confirm("delete the removed data of stream %s for good", name);
     await_checkpoint(name);
     command(name, RECLAIM_PATH, json_get_int(tier_of(name), "version") + 1, has_reclaimed, 60 * WAIT);
     output_line("Stream %s has no objects that wait for their deletion", name);
@@ -529,7 +533,7 @@ static void run_skip(void)
     const char *name = operand_name(0, "stream");
     int64_t seq = operand_number(1, "sequence");
     (void)running_tier(name);
-    output_confirm("give up all messages of the lost segment with sequence %lld", (long long)seq);
+    question_confirm("give up all messages of the lost segment with sequence %lld", (long long)seq);
     command(name, SKIP_PATH, seq, has_skipped, WAIT_FAILING);
     output_line("Readers of stream %s now pass sequence %lld", name, (long long)seq);
 }
@@ -750,18 +754,33 @@ static void require_same_user(const struct tier_listing *l, struct choice c)
                  (unsigned)st.st_uid);
 }
 
-/* Fails unless the stream is empty, missing, the checkpoint's own, or restored from a backup of that. Returns
- * true in the last case. An offline stream cannot tell, and is a usual reason for a recovery. */
-static bool require_same_stream(struct choice c, const char *name)
+/* Returns the info of the stream to be replaced, which holds an error if the stream is missing or damaged. An
+ * offline stream can be neither compared nor saved. */
+static slice info_of_replaced(const char *name)
 {
     enum { OFFLINE = 10118, OFFLINE_WITH_REASON = 10194 };
     slice info = api_try(cli_format("STREAM.INFO.%s", name), SLICE_EMPTY);
     int64_t error = api_error(info);
-    if (error == OFFLINE || error == OFFLINE_WITH_REASON)
-        cli_note("warning: the existing stream %s is offline, and may not be the one of this checkpoint",
-                 name);
-    else if (error != API_STREAM_NOT_FOUND)
+    if (error != OFFLINE && error != OFFLINE_WITH_REASON && error != API_STREAM_NOT_FOUND)
         api_check(info, cli_format("stream %s", name));
+    if (error != 0 && error != API_STREAM_NOT_FOUND && replaced_are_kept())
+        cli_fail(CLI_FAILED,
+                 "the existing stream %s is offline, and may not be the one of this checkpoint: start its "
+                 "servers, or give it up with --no-keep --force",
+                 name);
+    return info;
+}
+
+static bool is_damaged(const char *name)
+{
+    slice names = api_optional(api_subject(SLICE_LIT("STREAM.NAMES")), SLICE_LIT("{}"));
+    return json_get_key(json_get(names, "offline"), slice_str(name)).len > 0;
+}
+
+/* Fails unless the stream is empty, missing, the checkpoint's own, or restored from a backup of that. Returns
+ * true in the last case. */
+static bool require_same_stream(struct choice c, const char *name, slice info)
+{
     bool is_restored = is_restored_from(info, c);
     if (!is_restored && json_get_int(info, "state.messages") > 0 &&
         !slice_eq_str(json_get_text(info, "state.midge_tier.prefix"), c.stream->prefix))
@@ -783,14 +802,23 @@ static void remove_existing(struct choice c, const char *name, slice *consumers)
         cli_fail(CLI_USAGE, "--replace writes to the tier, which --read-only forbids");
     require_writable(l);
     require_same_user(l, c);
-    bool is_restored = require_same_stream(c, name);
+    slice info = info_of_replaced(name);
+    bool is_restored = require_same_stream(c, name, info);
+    if (json_get_int(flags_apply(c.checkpoint->c.config), "num_replicas") > 1 && api_is_single_server())
+        cli_fail(CLI_FAILED,
+                 "stream %s needs a cluster for its replicas: use --replicas 1; it was not deleted", name);
     if (is_restored)
-        output_confirm("replace the restored stream %s by the one in the tier, up to sequence %llu", name,
-                       (unsigned long long)c.checkpoint->c.manifest.uploaded);
+        question_confirm("replace the restored stream %s by the one in the tier, up to sequence %llu", name,
+                         (unsigned long long)c.checkpoint->c.manifest.uploaded);
     else
-        output_confirm("delete stream %s with its consumers and the messages that its tier lacks", name);
+        question_confirm("delete stream %s with its consumers and the messages that its tier lacks", name);
     if (is_restored && consumers->len == 0)
         *consumers = consumers_of_stream(name);
+    /* A restored stream still has its backup, and the tier has all messages up to the checkpoint. */
+    if (!is_restored && (json_get_int(info, "state.consumer_count") > 0 ||
+                         (uint64_t)json_get_int(info, "state.last_seq") > c.checkpoint->c.manifest.uploaded))
+        replaced_save((struct account_streams){&(struct account_stream){.name = name, .info = info}, 1}, NULL,
+                      false);
     uint32_t next = c.checkpoint->c.manifest.recoveries + 1;
     while (tier_has_owner(c.stream, next))
         next++;
@@ -798,8 +826,13 @@ static void remove_existing(struct choice c, const char *name, slice *consumers)
     if (!l->bucket->ops->create(l->bucket, key, SLICE_LIT(CLAIM_ANONYMOUS), &e))
         cli_fail(CLI_FAILED, "%s", e.text);
     (void)choose(name); /* The checkpoint may have gone before the marker came. */
+    if (api_error(info) == API_STREAM_NOT_FOUND && replaced_are_kept() && is_damaged(name)) {
+        replaced_set_aside(name);
+        output_line("The server has set the files of the damaged stream %s aside", name);
+        return;
+    }
     slice reply = api_try(cli_format("STREAM.DELETE.%s", name), SLICE_EMPTY);
-    if (api_error(reply) == API_STREAM_NOT_FOUND) /* The info of a damaged stream says that too. */
+    if (api_error(reply) == API_STREAM_NOT_FOUND)
         return;
     api_check(reply, cli_format("stream %s", name));
     output_line(
@@ -829,8 +862,8 @@ static void run_recover(void)
         remove_existing(c, name, &consumers);
     bool exists = has_begun(c, name);
     print_histories(c.stream);
-    if (!exists && !flag_on("read-only") && !flag_on("replace") && !flag_on("force")) {
-        output_confirm("recover stream %s, which stops the uploads of the old stream", name);
+    if (!exists && !flag_on("read-only") && !flag_on("replace") && !question_is_skipped()) {
+        question_confirm("recover stream %s, which stops the uploads of the old stream", name);
         c = choose(name);
     }
     if (!exists)
@@ -845,6 +878,7 @@ static void run_recover(void)
     size_t consumer_count = consumers_create(name, consumers, (int64_t)m->uploaded);
     slice info = info_of(name);
     end_recovery(name, c.checkpoint->c.config);
+    replaced_drop();
     output_line(
         "Stream %s was recovered with %lld messages, up to sequence %llu, from this checkpoint:", name,
         (long long)json_get_int(info, "state.messages"), (unsigned long long)(m->uploaded - m->open_batch));

@@ -2,6 +2,7 @@
 #include "account/oidc/rules.h"
 #include "server/cli/commands.h"
 #include "server/cli/output.h"
+#include "server/cli/secret.h"
 #include "server/cli/server_config.h"
 #include "server/oidc/fetch.h"
 
@@ -128,7 +129,9 @@ static void run_check(void)
     options = server_config_load(flag_text("config"));
     if (options->oidc == NULL)
         cli_fail(CLI_FAILED, "%s has no oidc block", flag_text("config"));
-    slice input = cli_read_file(flag_given("token-file") ? flag_text("token-file") : "-", INPUT_MAX);
+    const char *path = flag_given("token-file") ? flag_text("token-file") : "-";
+    secret_need_path(path, "--token-file");
+    slice input = cli_read_file(path, INPUT_MAX);
     slice text = cli_split(&input, '\0');
     if (text.len == 0)
         refuse("the input is empty; pass the token on standard input, or with --token-file");

@@ -1,20 +1,24 @@
 /* midge top: a server's connections, with the rates between two samples. */
 #include "server/cli/api.h"
 #include "server/cli/commands.h"
+#include "server/cli/interrupt.h"
 #include "server/cli/json.h"
 #include "server/cli/output.h"
 
+#include <poll.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
+#include <termios.h>
 #include <unistd.h>
 
 enum { CONNS = 1024, CONNS_MAX = 100000, COUNTERS = 4, HEAD_LINES = 5 };
+#define KEY_PAUSE (CLI_SECOND / 10)
 
 const struct flag top_flags[] = {
     {"conns n", FLAG_NUMBER, "N", NULL, "sample at most N connections (1024)"},
     {"interval d", FLAG_TEXT, "SECONDS", NULL, "time between samples, also as a duration (1)"},
     {"sort", FLAG_CHOICE, "cid|start|subs|pending|msgs_to|msgs_from|bytes_to|bytes_from|last|idle|uptime|rtt",
-     "sort", "the order of the connections (cid)"},
+     "sort", "the order of the connections (the most messages each second first)"},
     {"max-refresh r", FLAG_NUMBER, "N", NULL, "exit after N samples"},
     {"raw b", FLAG_SWITCH, NULL, NULL, "print sizes in bytes"},
     {"json j", FLAG_SWITCH, NULL, NULL, "print a line of JSON for each sample"},
@@ -125,7 +129,7 @@ static void show(slice reply, const struct sample *before, struct sample *now, s
                               : 0;
             totals[i] += r->rates[i];
         }
-        r->rank = sorted < COUNTERS ? r->rates[sorted] : 0;
+        r->rank = sorted < COUNTERS ? r->rates[sorted] : flag_given("sort") ? 0 : r->rates[0] + r->rates[1];
     }
     qsort(rows, now->count, sizeof *rows, by_rank);
     for (size_t i = 0; i < now->count && i < visible; i++)
@@ -137,6 +141,39 @@ static void show(slice reply, const struct sample *before, struct sample *now, s
                 CLI_S(size_of(totals[2])), totals[1], CLI_S(size_of(totals[3])));
     putchar('\n');
     output_table_print(&t, "No connections");
+}
+
+static struct termios terminal_before;
+
+static void restore_terminal(void)
+{
+    tcsetattr(STDIN_FILENO, TCSANOW, &terminal_before);
+}
+
+/* Returns whether single keys can be read now. A job in the background must not touch the terminal. */
+static bool take_keys(void)
+{
+    if (flag_on("json") || !isatty(STDOUT_FILENO) || tcgetpgrp(STDIN_FILENO) != getpgrp() ||
+        tcgetattr(STDIN_FILENO, &terminal_before) != 0)
+        return false;
+    struct termios keys = terminal_before;
+    keys.c_lflag &= ~(tcflag_t)(ICANON | ECHO);
+    interrupt_undo_with(restore_terminal);
+    return tcsetattr(STDIN_FILENO, TCSANOW, &keys) == 0;
+}
+
+/* Returns false if the user has pressed q. */
+static bool pause_for(int64_t ns, bool reads_keys)
+{
+    for (int64_t end = cli_now() + ns, left = ns; left > 0; left = end - cli_now()) {
+        char key;
+        connection_sleep(reads_keys && left > KEY_PAUSE ? KEY_PAUSE : left);
+        interrupt_check();
+        if (reads_keys && poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, 0) > 0 &&
+            (read(STDIN_FILENO, &key, 1) != 1 || key == 'q' || key == 'Q'))
+            return false;
+    }
+    return true;
 }
 
 void run_top(void)
@@ -151,9 +188,9 @@ void run_top(void)
     struct sample samples[2] = {{.items = cli_alloc((size_t)most * sizeof(struct counters))},
                                 {.items = cli_alloc((size_t)most * sizeof(struct counters))}};
     connection_keep();
-    for (int64_t n = 0; rounds <= 0 || n < rounds; n++) {
+    bool reads_keys = take_keys();
+    for (int64_t n = 0; (rounds <= 0 || n < rounds) && pause_for(n > 0 ? interval : 0, reads_keys); n++) {
         struct arena *outer = cli_scope_begin();
-        connection_sleep(n > 0 ? interval : 0);
         slice server = operand(0) != NULL ? slice_str(operand(0)) : connection_info()->server_name;
         slice reply = request_connections(
             flags_apply(cli_format("{\"limit\":%lld,\"exact_match\":true,\"server_name\":%.*s}",
@@ -166,4 +203,5 @@ void run_top(void)
         output_flush();
         cli_scope_end(outer);
     }
+    interrupt_undo();
 }

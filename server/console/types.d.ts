@@ -49,15 +49,26 @@ interface ClusterInfo {
     replicas?: { name: string, current: boolean, offline?: boolean }[];
 }
 
+interface SourceInfo {
+    name: string;
+    external?: { api?: string };
+    lag?: number;
+    error?: object;
+}
+
 interface StreamInfo {
     config: Config;
     created: string;
     cluster?: ClusterInfo;
+    ts?: string;
+    mirror?: SourceInfo;
+    sources?: SourceInfo[];
     state: {
         messages: number,
         bytes: number,
         first_seq: Int,
         last_seq: Int,
+        first_ts: string,
         last_ts: string,
         consumer_count: number,
         num_subjects?: number,

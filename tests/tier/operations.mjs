@@ -189,7 +189,8 @@ await runAll({
         await peer.stop();
         writeFileSync(join(peer.folder, 'jetstream/$G/streams/S/tier.db'), 'damaged');
         await peer.restart();
-        await succeeds(recover(peer, 'S', '--replace'));
+        assert.match(await succeeds(recover(peer, 'S', '--replace')), /set the files of the damaged stream S aside/);
+        assert(existsSync(join(peer.folder, 'jetstream/$G/set-aside')));
         await hasEverything(peer);
         return peer;
     },
@@ -363,8 +364,8 @@ await runAll({
         await until('the deletion is in the tier', async () => /deleted/.test(await command(peer, 'tier', 'ls', '-c', peer.config)));
         assert.match((await recover(peer, 'S', '--replace')).text, /choose with --account or --id/);
         assert.match((await midge(peer, 'tier', 'prune', '-c', peer.config)).text, new RegExp(`S/${id} .*100 messages`));
-        assert.match((await recover(peer, 'S', '--replace', '--id', id, '--replicas', 3)).text, /^(?=.*Deleted stream S).*10074/s);
-        await succeeds(recover(peer, 'S', '--id', id));
+        assert.match((await recover(peer, 'S', '--replace', '--id', id, '--replicas', 3)).text, /needs a cluster.*not deleted/);
+        await succeeds(recover(peer, 'S', '--replace', '--id', id));
         await hasEverything(peer);
         return peer;
     },
@@ -385,7 +386,7 @@ await runAll({
         await nc.flush();
         assert.match((await recover(peer, 'S', ...replace)).text, /insufficient resources/);
         error = { code: 500, err_code: 10118, description: 'stream is offline' };
-        assert.match((await midge(peer, 'tier', 'recover', 'S', '-c', peer.config, ...replace)).text, /may not be the one.*--force/s);
+        assert.match((await recover(peer, 'S', ...replace)).text, /may not be the one.*--no-keep/s);
         assert.equal((await nc.request('S.0', 'newer', { timeout: 10000 })).json().seq, 2);
         await nc.close();
         return peer;

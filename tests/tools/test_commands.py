@@ -1439,14 +1439,16 @@ def test_mqtt_rm_publishes_a_waiting_will(p):
     assert [s["id"] for s in p.json("mqtt", "ls")] == ["d1"]
 
 
-def test_mqtt_rm_says_that_it_cannot_check_without_a_system_account(p):
+def test_mqtt_rm_spares_a_connected_client_without_a_system_account(p):
     if p.program == GO:
         return
     port = p.port()
     p.serve(f"no_sys_acc: true\njetstream {{ store_dir: js }}\nmqtt {{ listen: 127.0.0.1:{port} }}")
     with subscribed_device(port):
-        done = subprocess.run([MIDGE, "mqtt", "rm", "d1", "-f"], env=p.env, capture_output=True, text=True, timeout=60)
-    assert done.returncode == 0 and "does not report whether the client is connected" in done.stderr, done
+        assert "is connected" in p.run("mqtt", "rm", "d1", "-f", code=REFUSED)
+        assert [s["id"] for s in p.json("mqtt", "ls")] == ["d1"]
+    p.run("mqtt", "rm", "d1", "-f")
+    assert p.json("mqtt", "ls") == []
 
 
 def test_mqtt_session_outlasts_its_domain(p):

@@ -109,7 +109,7 @@ def test_a_dry_run_names_edits_of_omitted_fields(p):
     apply(p, FILE)
     assert dry_run_notes(p) == ""
     p.run("stream", "edit", "ORDERS", "--max-msgs", 7, "--force")
-    assert re.fullmatch(r".*stream ORDERS keeps what the file omits: max_msgs: .* -> 7\n", dry_run_notes(p))
+    assert re.fullmatch(r".*stream ORDERS keeps what the file omits: max_msgs is 7, and stays so\n", dry_run_notes(p))
 
 
 def test_mistakes_are_named_and_change_nothing(p):

@@ -126,7 +126,9 @@ void mqtt_signal_all(struct mqtt_account *a, enum mqtt_signal signal, uint64_t s
 }
 
 /* ---- requests between servers: $MQTT.JSA.<node>.HO.<hash>, .PR.alive and .PR.verify ----
- */
+ *
+ * `midge mqtt rm` sends .PR.open.<hash>, whose reply has `success` if this server does not have the session
+ * open. */
 
 static void on_handover(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
@@ -196,7 +198,8 @@ bool mqtt_take_peer_request(struct mqtt_account *a, struct net_loop *l, const st
         mqtt_signal_all(a, MQTT_SIGNAL_VERIFY, 0);
     if (!handover || !is_our_token(a, m->data) ||
         !mqtt_signal(a, slice_from(request, 3), MQTT_SIGNAL_REMOTE_TAKEOVER, 0, &r->waiter)) {
-        r->was_not_open = handover;
+        r->was_not_open = handover || (slice_starts(request, SLICE_LIT("PR.open.")) &&
+                                       !mqtt_signal(a, slice_from(request, 8), MQTT_SIGNAL_VERIFY, 0, NULL));
         mqtt_wake(&r->waiter);
     }
     return true;

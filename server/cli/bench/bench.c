@@ -75,6 +75,9 @@ static struct bench_row measure(enum load load, const struct bench_server *serve
     for (size_t s = 0; s < count; s++) {
         qsort(all[s], rounds, sizeof all[s][0], by_rate);
         row.by_server[s] = all[s][(rounds - 1) / 2];
+        if (row.by_server[s].messages > 0)
+            row.spread[s] = (measurement_rate(&all[s][rounds - 1]) - measurement_rate(&all[s][0])) /
+                            measurement_rate(&row.by_server[s]);
     }
     return row;
 }

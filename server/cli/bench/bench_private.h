@@ -130,9 +130,12 @@ struct bench_server {
 struct bench_row {
     enum load load;
     struct measurement by_server[BENCH_SERVERS];
+    double spread[BENCH_SERVERS]; /* the fastest round's rate less the slowest's, as a share of the median */
 };
 
 double measurement_rate(const struct measurement *);
+/* Returns the bytes of a payload. */
+int64_t load_payload_size(void);
 void report_print(const struct bench_server *, size_t server_count, const struct bench_row *,
                   size_t row_count);
 

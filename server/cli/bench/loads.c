@@ -172,11 +172,16 @@ void load_read_payload(void)
         file = connection_read_payload(flag_text("payload"));
 }
 
+int64_t load_payload_size(void)
+{
+    return flag_given("payload") ? (int64_t)file.len : flag_number("size", SIZE);
+}
+
 /* The payload is random, so that it is not as easy to compress as zeros. */
 static slice payload_of(slice headers)
 {
-    int64_t size = flag_given("payload") ? (int64_t)file.len : flag_number("size", SIZE);
-    int64_t most = connection_info()->max_payload;
+    int64_t size = load_payload_size();
+    int64_t most = connection_max_payload();
     if (size < 0 || size > most - (int64_t)headers.len)
         cli_fail(CLI_USAGE, "a message may have at most %lld bytes on %.*s", (long long)most,
                  CLI_S(connection_address()));

@@ -43,6 +43,7 @@ static slice result_json(const struct bench_row *row, size_t server)
                    "\"bytes_per_second\":%.0f,\"client_cpu_seconds\":%.6f}",
                    load_titles[row->load], (unsigned long long)m->messages, (double)m->elapsed / 1e9,
                    measurement_rate(m), per_second(m, m->bytes), (double)m->processor / 1e9);
+    json = json_set(json, "spread", cli_format("%.3f", row->spread[server]));
     if (m->most == 0)
         return json;
     return json_set(json, "latency_ns",
@@ -73,11 +74,13 @@ static void add_row(struct output_table *t, const struct bench_row *row, bool co
     const struct measurement *a = &row->by_server[0], *b = &row->by_server[1];
     slice title = slice_str(load_titles[row->load]);
     if (compares)
-        output_table_add(
-            t, (slice[]){title, rate_of(a), rate_of(b),
-                         b->messages > 0 ? cli_format("%.2f", measurement_rate(a) / measurement_rate(b))
-                                         : SLICE_LIT("-"),
-                         latency_of(a->p50), latency_of(b->p50), latency_of(a->p99), latency_of(b->p99)});
+        output_table_add(t, (slice[]){title, rate_of(a), rate_of(b),
+                                      b->messages > 0
+                                          ? cli_format("%.2f", measurement_rate(a) / measurement_rate(b))
+                                          : SLICE_LIT("-"),
+                                      latency_of(a->p50), latency_of(b->p50), latency_of(a->p99),
+                                      latency_of(b->p99), cli_format("%.0f%%", 100 * row->spread[0]),
+                                      cli_format("%.0f%%", 100 * row->spread[1])});
     else
         output_table_add(t,
                          (slice[]){title, grouped(a->messages), rate_of(a),
@@ -90,8 +93,9 @@ void report_print(const struct bench_server *servers, size_t server_count, const
                   size_t row_count)
 {
     bool compares = server_count > 1, stores = false, busy = false;
-    struct output_table t = output_table_of(compares ? "LOAD,A MSGS/S,B MSGS/S,A/B,A P50,B P50,A P99,B P99"
-                                                     : "LOAD,MESSAGES,MSGS/S,DATA,P50,P90,P99,P99.9,MAX");
+    struct output_table t =
+        output_table_of(compares ? "LOAD,A MSGS/S,B MSGS/S,A/B,A P50,B P50,A P99,B P99,A SPREAD,B SPREAD"
+                                 : "LOAD,MESSAGES,MSGS/S,DATA,P50,P90,P99,P99.9,MAX");
     if (flag_on("json")) {
         print_json(servers, server_count, rows, row_count);
         return;
@@ -112,6 +116,9 @@ void report_print(const struct bench_server *servers, size_t server_count, const
                     stores ? servers[s].fsync : "");
     putchar('\n');
     output_table_print(&t, "");
+    putchar('\n');
+    output_line("Payload: %.*s.%s", CLI_S(output_size(load_payload_size())),
+                compares ? " The spread is the range of the rounds' rates, as a share of the median." : "");
     if (busy)
         puts("\n* This command was itself busy all the time, so the server may be faster.");
 }

@@ -1,13 +1,19 @@
 /* midge apply: shows the plan of a declaration file, and carries it out. */
+#include "jetstream/config/errors.h"
 #include "server/cli/api.h"
 #include "server/cli/commands.h"
 #include "server/cli/declare/declare_private.h"
 #include "server/cli/json.h"
 #include "server/cli/output.h"
+#include "server/cli/question.h"
+
+#include <stdlib.h>
 
 const struct flag apply_flags[] = {
     {"dry-run", FLAG_SWITCH, NULL, NULL, "show the changes, and make none"},
-    {"force f", FLAG_SWITCH, NULL, NULL, "also make changes that can remove messages"},
+    {"check", FLAG_SWITCH, NULL, NULL,
+     "the same; also list what the file lacks, and exit with 6 if a change is needed"},
+    {"force f", FLAG_SWITCH, NULL, NULL, "do not ask, also before changes that can remove messages"},
     {"json j", FLAG_SWITCH, NULL, NULL, "print a line of JSON for each step"},
     FLAGS_END,
 };
@@ -16,41 +22,90 @@ static struct {
     size_t created, updated, unchanged;
 } count;
 
+static bool only_shows(void)
+{
+    return flag_on("dry-run") || flag_on("check");
+}
+
+static slice named_in_json(const struct item *item, slice json)
+{
+    json = json_set(json, "stream", json_of_text(slice_str(item->stream)));
+    return json_set(json, "consumer",
+                    item->kind == ITEM_CONSUMER ? json_of_text(slice_str(item->name)) : SLICE_EMPTY);
+}
+
+static void print_json_step(const struct item *item, bool done)
+{
+    slice step = named_in_json(item, cli_format("{\"action\":\"%s\",\"done\":%s}",
+                                                item->info.len == 0 ? "create"
+                                                : item->partial     ? "prepare"
+                                                                    : "update",
+                                                done ? "true" : "false"));
+    step = json_set(step, "changes", item->changes.list);
+    if (item->risks.kinds != 0)
+        step = json_set(json_set(step, "risk", json_of_text(slice_str(item->risks.headline))), "effects",
+                        json_list_end(&item->risks.effects));
+    output_raw(cli_format("%.*s\n", CLI_S(step)));
+}
+
+/* Prints the fields that the file gives a new item, with its safeguards. */
+static void print_settings(const struct item *item)
+{
+    slice given = json_set(item->declared, "metadata", json_get(item->wanted, "metadata"));
+    for (struct json_walk w = json_walk_of(config_readable(
+             item->kind == ITEM_CONSUMER ? &consumer_config_table : &stream_config_table, given));
+         json_next(&w);)
+        output_line("    %.*s: %.*s", CLI_S(item_key_of(item->kind, w.key)),
+                    CLI_S(config_value_text(w.key, w.value)));
+}
+
+static void print_safeguards(const struct item *item)
+{
+    for (slice rest = SLICE_LIT("midge.pin midge.expire_after"); rest.len > 0;) {
+        slice key = cli_split(&rest, ' '), value = json_get_key(json_get(item->wanted, "metadata"), key);
+        if (value.len > 0 && json_get_key(json_get(item->declared, "metadata"), key).len == 0)
+            output_line("    metadata.%.*s: %.*s was added", CLI_S(key), CLI_S(value));
+    }
+}
+
 static void print_step(const struct item *item, bool done)
 {
-    bool creates = item->info.len == 0;
+    bool creates = item->info.len == 0, warns = item->risks.kinds != 0 && !done;
     if (flag_on("json")) {
-        slice step = cli_format("{\"action\":\"%s\",\"done\":%s,\"stream\":%.*s,\"changes\":%.*s}",
-                                creates         ? "create"
-                                : item->partial ? "prepare"
-                                                : "update",
-                                done ? "true" : "false", CLI_S(json_of_text(slice_str(item->stream))),
-                                CLI_S(item->changes.list));
-        if (item->kind == ITEM_CONSUMER)
-            step = json_set(step, "consumer", json_of_text(slice_str(item->name)));
-        if (item->risk != NULL)
-            step = json_set(step, "risk", json_of_text(slice_str(item->risk)));
-        output_raw(cli_format("%.*s\n", CLI_S(step)));
-    } else {
-        output_line("%s %.*s%s%s",
-                    done      ? (creates         ? "Created"
-                                 : item->partial ? "Prepared"
-                                                 : "Updated")
-                    : creates ? "Would create"
-                              : "Would update",
-                    CLI_S(item_title(item)), item->risk != NULL && !done ? ", which " : "",
-                    item->risk != NULL && !done ? item->risk : "");
-        for (struct json_walk w = json_walk_of(item->changes.list); json_next(&w);)
-            output_line("    %.*s", CLI_S(config_change_text(w.value)));
+        print_json_step(item, done);
+        output_flush();
+        return;
     }
+    output_line("%s %.*s%s%s",
+                done      ? (creates         ? "Created"
+                             : item->partial ? "Prepared"
+                                             : "Updated")
+                : creates ? "Would create"
+                          : "Would update",
+                CLI_S(item_title(item)), warns ? ", which " : "", warns ? item->risks.headline : "");
+    if (creates)
+        (done ? print_safeguards : print_settings)(item);
+    for (struct json_walk w = json_walk_of(item->changes.list); json_next(&w);)
+        output_line("    %.*s", CLI_S(config_change_text(w.value)));
+    for (struct json_walk w = json_walk_of(json_list_end(&item->risks.effects)); warns && json_next(&w);)
+        output_line("    ! %.*s", CLI_S(json_get_text(w.value, "text")));
     output_flush();
 }
 
 /* The plan has checked the consumer's replicas. So if they are too many, its stream is still scaling up. */
 static slice put_consumer(const struct item *item, const char *action)
 {
+    const slice key = SLICE_LIT("midge.expire_after");
+    slice plain = item->wanted; /* Releases up to 0.4.0 refuse the expiry that the plan has added. */
+    if (json_get_key(json_get(plain, "metadata"), key).len > 0 &&
+        json_get_key(json_get(item->declared, "metadata"), key).len +
+                json_get_key(json_get(item->info, "config.metadata"), key).len ==
+            0)
+        plain = json_set(plain, "metadata.midge.expire_after", SLICE_EMPTY);
     for (int64_t deadline = connection_deadline();; cli_sleep(CLI_SECOND / 4)) {
         slice reply = api_try_put_consumer(item->stream, item->name, item->wanted, action);
+        if (api_error(reply) == JS_ERR_CONSUMER_INVALID_POLICY && !slice_eq(plain, item->wanted))
+            reply = api_try_put_consumer(item->stream, item->name, plain, action);
         if (api_error(reply) != API_TOO_MANY_REPLICAS || cli_now() >= deadline)
             return reply;
     }
@@ -75,26 +130,28 @@ static void send_config(const struct item *item)
 
 static void take_step(const struct item *item)
 {
-    if (item->partial && flag_on("dry-run"))
+    if (item->partial && only_shows())
         return;
     if (!item_is_changed(item)) {
         count.unchanged++;
         return;
     }
-    if (!flag_on("dry-run"))
+    if (!only_shows())
         send_config(item);
-    print_step(item, !flag_on("dry-run"));
+    print_step(item, !only_shows());
     *(item->info.len == 0 ? &count.created : &count.updated) += !item->partial;
     cli_add_to_failure("the steps above were made, and a repeat continues after them");
 }
 
-static size_t risks;
-
-static void show_risk(const struct item *item)
+static void show_risks(const struct item *item)
 {
-    if (item->risk != NULL)
+    if (item->risks.kinds != 0)
         print_step(item, false);
-    risks += item->risk != NULL;
+}
+
+static void warn_of_risks(const struct item *item)
+{
+    risks_warn(&item->risks, item_title(item));
 }
 
 static void check_unchanged(const struct item *item)
@@ -113,21 +170,66 @@ static void for_each(const struct item *steps, void (*visit)(const struct item *
     }
 }
 
+/* A file is easily applied to the wrong stream, so a seal stops a script too. */
+static void confirm_risks(const struct item *steps)
+{
+    unsigned kinds = 0;
+    size_t risky = 0;
+    for (const struct item *step = steps; step != NULL; step = step->next_step) {
+        kinds |= step->risks.kinds;
+        risky += step->risks.kinds != 0;
+    }
+    if (kinds == 0 || question_is_skipped() ||
+        (!question_has_terminal() && (kinds & (RISKS_STOP | 1U << RISK_SEALS)) == 0)) {
+        for_each(steps, warn_of_risks);
+        return;
+    }
+    for_each(steps, show_risks);
+    question_confirm("apply %s, with the %s above", operand_count() == 1 ? operand(0) : "the files",
+                     risky == 1 ? "change" : "changes");
+    for_each(steps, check_unchanged);
+}
+
+/* Ephemeral consumers and the streams of MQTT belong in no file. */
+static size_t list_undeclared(const struct item *items)
+{
+    size_t listed = 0;
+    for (const struct item *item = items; item != NULL; item = item->next) {
+        if (item->kind == ITEM_CONSUMER ? json_get_text(item->wanted, "durable_name").len == 0
+                                        : slice_starts(slice_str(item->name), SLICE_LIT("$MQTT_")))
+            continue;
+        listed++;
+        if (flag_on("json"))
+            output_raw(
+                cli_format("%.*s\n", CLI_S(named_in_json(item, SLICE_LIT("{\"action\":\"undeclared\"}")))));
+        else
+            output_line("Not in the file: %.*s", CLI_S(item_title(item)));
+    }
+    return listed;
+}
+
 void run_apply(void)
 {
+    struct item *declared = NULL, **end = &declared;
+    size_t undeclared = 0;
     cli_add_to_failure("nothing was changed");
-    struct item *steps = declared_plan(declared_read(operand(0)));
+    for (size_t i = 0; i < operand_count(); i++)
+        end = declared_read(end, operand(i));
+    struct item *steps = declared_plan(declared);
     cli_add_to_failure(NULL);
-    if (!flag_on("dry-run") && !flag_on("force"))
-        for_each(steps, show_risk);
-    if (risks > 0) {
-        output_confirm("apply %s, with the %s above", operand(0), risks == 1 ? "change" : "changes");
-        for_each(steps, check_unchanged);
-    }
+    if (!only_shows())
+        confirm_risks(steps);
     for_each(steps, take_step);
     cli_add_to_failure(NULL);
+    for (const struct item *step = steps; step != NULL && flag_on("check"); step = step->next_step)
+        undeclared += list_undeclared(step->omitted);
+    undeclared += flag_on("check") ? list_undeclared(declared_omitted()) : 0;
     if (!flag_on("json"))
-        output_line(flag_on("dry-run") ? "%zu to create, %zu to update, %zu unchanged"
-                                       : "%zu created, %zu updated, %zu unchanged",
-                    count.created, count.updated, count.unchanged);
+        output_line(only_shows() ? "%zu to create, %zu to update, %zu unchanged%s"
+                                 : "%zu created, %zu updated, %zu unchanged%s",
+                    count.created, count.updated, count.unchanged,
+                    undeclared > 0 ? cli_str(cli_format(", %zu not in the file", undeclared)) : "");
+    output_flush();
+    if (flag_on("check") && count.created + count.updated > 0)
+        exit(CLI_DIFFERS);
 }

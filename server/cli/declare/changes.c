@@ -1,4 +1,4 @@
-/* Compares two configurations, and judges what the changes can destroy. */
+/* Compares two configurations. */
 #include "server/cli/arguments.h"
 #include "server/cli/declare/config.h"
 #include "server/cli/json.h"
@@ -51,21 +51,21 @@ static bool is_object_or_absent(slice json)
     return json.len == 0 || json.ptr[0] == '{';
 }
 
-static void compare(struct config_changes *c, slice path, slice was, slice is, int depth)
+static void compare(struct json_list *changes, slice path, slice was, slice is, int depth)
 {
     if (is_same(path, was, is))
         return;
     if (depth == DEPTH_MAX || !is_object_or_absent(was) || !is_object_or_absent(is)) {
         slice change = json_set(SLICE_LIT("{}"), "field", json_of_text(path));
-        c->list = json_push(c->list, json_set(json_set(change, "from", was), "to", is));
-        c->count++;
+        json_list_add(changes, json_set(json_set(change, "from", was), "to", is));
         return;
     }
     for (int side = 0; side < 2; side++) { /* first the members that stay or come, then those that go */
+        const struct json_index others = json_index_of(side == 0 ? was : is);
         for (struct json_walk w = json_walk_of(side == 0 ? is : was); json_next(&w);) {
-            slice other = json_get_key(side == 0 ? was : is, w.key);
+            slice other = json_index_get(&others, w.key);
             if (!slice_eq_str(w.value, "null") && (side == 0 ? !slice_eq(other, w.value) : other.len == 0))
-                compare(c, cli_format("%.*s%s%.*s", CLI_S(path), depth > 0 ? "." : "", CLI_S(w.key)),
+                compare(changes, cli_format("%.*s%s%.*s", CLI_S(path), depth > 0 ? "." : "", CLI_S(w.key)),
                         side == 0 ? other : w.value, side == 0 ? w.value : other, depth + 1);
         }
     }
@@ -92,11 +92,14 @@ struct config_changes config_compare(const struct config_kind *kind, slice befor
         c.before = before;
         c.after = after;
     }
-    compare(&c, SLICE_EMPTY, comparable(kind, c.before), comparable(kind, c.after), 0);
+    struct json_list changes = json_list_new();
+    compare(&changes, SLICE_EMPTY, comparable(kind, c.before), comparable(kind, c.after), 0);
+    c.list = json_list_end(&changes);
+    c.count = changes.count;
     return c;
 }
 
-static slice shown(slice field, slice value)
+slice config_value_text(slice field, slice value)
 {
     bool no_limit = slice_eq_str(value, "-1") || (slice_eq_str(field, "max_age") && slice_eq_str(value, "0"));
     return no_limit ? SLICE_LIT("unlimited") : value.len > 0 ? value : SLICE_LIT("unset");
@@ -105,8 +108,9 @@ static slice shown(slice field, slice value)
 slice config_change_text(slice change)
 {
     slice field = json_get_text(change, "field");
-    return cli_format("%.*s: %.*s -> %.*s", CLI_S(field), CLI_S(shown(field, json_get(change, "from"))),
-                      CLI_S(shown(field, json_get(change, "to"))));
+    return cli_format("%.*s: %.*s -> %.*s", CLI_S(field),
+                      CLI_S(config_value_text(field, json_get(change, "from"))),
+                      CLI_S(config_value_text(field, json_get(change, "to"))));
 }
 
 bool config_note_changes(const struct config_changes *c)
@@ -116,60 +120,4 @@ bool config_note_changes(const struct config_changes *c)
     if (c->count == 0)
         cli_note("nothing would change");
     return c->count > 0;
-}
-
-static bool has_change(const struct config_changes *c, const char *field)
-{
-    for (struct json_walk w = json_walk_of(c->list); json_next(&w);) {
-        if (slice_eq_str(json_get_text(w.value, "field"), field))
-            return true;
-    }
-    return false;
-}
-
-static bool is_lowered(const struct config_changes *c, const char *limit)
-{
-    int64_t was = json_get_int(c->before, limit), is = json_get_int(c->after, limit);
-    return is > 0 && (was <= 0 || is < was);
-}
-
-static bool has_source(slice config, slice source)
-{
-    for (struct json_walk w = json_walk_of(json_get(config, "sources")); json_next(&w);) {
-        if (slice_eq(json_get_text(w.value, "name"), json_get_text(source, "name")) &&
-            slice_eq(json_get_text(w.value, "external.api"), json_get_text(source, "external.api")))
-            return true;
-    }
-    return false;
-}
-
-/* Returns whether the new configuration lacks a source that lags or fails. Its origin may drop the rest. */
-static bool abandons_backlog(slice info, slice after)
-{
-    for (struct json_walk w = json_walk_of(json_get(info, "sources")); json_next(&w);) {
-        bool lags = json_get_int(w.value, "lag") > 0 || json_get(w.value, "error").len > 0;
-        if (lags && !has_source(after, w.value))
-            return true;
-    }
-    return false;
-}
-
-bool stream_changes_remove_messages(const struct config_changes *c, slice info)
-{
-    return c->count > 0 &&
-           (is_lowered(c, "max_msgs") || is_lowered(c, "max_bytes") || is_lowered(c, "max_age") ||
-            is_lowered(c, "max_msgs_per_subject") || has_change(c, "retention") ||
-            json_get_int(c->after, "first_seq") > json_get_int(c->before, "first_seq") ||
-            abandons_backlog(info, c->after));
-}
-
-bool consumer_changes_filter(const struct config_changes *c)
-{
-    return has_change(c, "filter_subjects") &&
-           json_get_text(c->after, "filter_subject").len + json_get_list(c->after, "filter_subjects").len > 0;
-}
-
-bool consumer_changes_expire_sooner(const struct config_changes *c)
-{
-    return is_lowered(c, "inactive_threshold");
 }

@@ -2,6 +2,7 @@
 #include "server/cli/arguments.h"
 #include "server/cli/declare/declare_private.h"
 #include "server/cli/json.h"
+#include "server/cli/pin.h"
 
 void item_refuse(const struct item *item, slice field, slice why)
 {
@@ -32,14 +33,14 @@ void item_compare(struct item *item, const struct config_kind *kind)
 
 slice item_wanted(const struct item *item, slice declared)
 {
-    if (item->info.len == 0)
-        return item_new_config(item, declared);
-    slice config = item_merge(json_get(item->info, "config"), declared);
+    slice before = json_get(item->info, "config");
+    slice config = item->info.len == 0 ? item_new_config(item, declared) : item_merge(before, declared);
     int64_t age = json_get_int(declared, "max_age");
     if (age > 0 && age < json_get_int(config, "duplicate_window") &&
         json_get(declared, "duplicate_window").len == 0)
         config = json_set(config, "duplicate_window", json_of_int(age));
-    return config;
+    config = pin_new_settings(before, config);
+    return item->kind == ITEM_CONSUMER ? pin_expiry(item->stream, before, config) : config;
 }
 
 static bool is_possible(const struct item *item, const struct config_kind *kind, slice wanted,
@@ -54,9 +55,13 @@ static void note_kept_fields(const struct item *item, const struct config_kind *
 {
     const struct config_changes kept =
         config_compare(kind, item_new_config(item, item->declared), item->wanted);
-    for (struct json_walk w = json_walk_of(kept.list); json_next(&w);)
-        cli_note("%.*s keeps what the file omits: %.*s", CLI_S(item_title(item)),
-                 CLI_S(config_change_text(w.value)));
+    for (struct json_walk w = json_walk_of(kept.list); json_next(&w);) {
+        slice field = json_get_text(w.value, "field"), value = json_get(w.value, "to");
+        if (!slice_eq_str(field, "metadata.midge.pin") &&
+            !(slice_eq_str(field, "metadata.midge.expire_after") && slice_eq_str(value, "\"auto\"")))
+            cli_note("%.*s keeps what the file omits: %.*s is %.*s, and stays so", CLI_S(item_title(item)),
+                     CLI_S(field), CLI_S(config_value_text(field, value)));
+    }
 }
 
 /* The field to blame is the first without which the fault is gone. */
@@ -64,7 +69,7 @@ void item_check(const struct item *item, const struct config_kind *kind)
 {
     struct js_failure fault, other;
     if (!item_is_changed(item) || is_possible(item, kind, item->wanted, &fault)) {
-        if (item->info.len > 0 && flag_on("dry-run"))
+        if (item->info.len > 0 && (flag_on("dry-run") || flag_on("check")))
             note_kept_fields(item, kind);
         return;
     }

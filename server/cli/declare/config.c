@@ -66,12 +66,13 @@ slice config_settled(const struct config_kind *kind, slice json, struct js_failu
     w.keep_html = true;
     if (!(kind->is_consumer ? settle_consumer : settle_stream)(kind, json, &w, f))
         return SLICE_EMPTY;
-    slice settled = codec_out_slice(&out);
+    struct json_list unknown = json_list_new(); /* A newer server may know these. */
     for (struct json_walk member = json_walk_of(json); json_next(&member);) {
-        if (config_field(config_table(kind), member.key) == NULL) /* A newer server may know it. */
-            settled = json_set_key(settled, member.key, member.value);
+        if (config_field(config_table(kind), member.key) == NULL)
+            json_list_put(&unknown, member.key, member.value);
     }
-    return settled;
+    return unknown.count > 0 ? json_merge(codec_out_slice(&out), json_list_end_object(&unknown))
+                             : codec_out_slice(&out);
 }
 
 static bool stream_may_become(slice before, slice after, struct js_failure *f)
@@ -112,7 +113,7 @@ static slice readable_number(const struct codec_json_field *f, slice json)
 
 static slice readable_value(const struct codec_json_field *f, slice json)
 {
-    slice all = f->type == CODEC_JSON_T_MAP ? json : SLICE_LIT("[]");
+    struct json_list all = json_list_new();
     if (f->type == CODEC_JSON_T_INT)
         return readable_number(f, json);
     if (f->type == CODEC_JSON_T_OBJECT)
@@ -121,12 +122,12 @@ static slice readable_value(const struct codec_json_field *f, slice json)
         return json;
     for (struct json_walk w = json_walk_of(json); json_next(&w);) {
         if (f->type != CODEC_JSON_T_MAP)
-            all = json_push(all, f->table != NULL ? config_readable(f->table, w.value)
-                                                  : readable_number(f, w.value));
-        else if (slice_starts(w.key, SLICE_LIT("_nats.")))
-            all = json_set_key(all, w.key, SLICE_EMPTY);
+            json_list_add(&all, f->table != NULL ? config_readable(f->table, w.value)
+                                                 : readable_number(f, w.value));
+        else if (!slice_starts(w.key, SLICE_LIT("_nats.")))
+            json_list_put(&all, w.key, w.value);
     }
-    return all;
+    return f->type == CODEC_JSON_T_MAP ? json_list_end_object(&all) : json_list_end(&all);
 }
 
 slice config_readable(const struct codec_json_table *table, slice json)

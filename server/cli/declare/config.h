@@ -42,13 +42,9 @@ struct config_changes {
 struct config_changes config_compare(const struct config_kind *, slice before, slice after);
 /* Returns an element of that list as a line, such as `max_age: "1h" -> "2h"`. */
 slice config_change_text(slice change);
+/* Returns a value of such an element, in words. */
+slice config_value_text(slice field, slice value);
 /* Shows the changes on stderr, and returns whether there are any. */
 bool config_note_changes(const struct config_changes *);
-
-/* Returns whether the changes let the server remove messages that it keeps now. `info` is the stream's. */
-bool stream_changes_remove_messages(const struct config_changes *, slice info);
-/* Returns whether a consumer gets other filters. An interest stream removes what no filter matches. */
-bool consumer_changes_filter(const struct config_changes *);
-bool consumer_changes_expire_sooner(const struct config_changes *);
 
 #endif

@@ -1,33 +1,12 @@
 /* Checks a stream's consumers, each alone and all together. */
 #include "server/cli/api.h"
+#include "server/cli/arguments.h"
 #include "server/cli/declare/declare_private.h"
 #include "server/cli/json.h"
 
-#include <midge/subject.h>
 #include <stdlib.h>
 
 static const char *const inherited[] = {"max_ack_pending", "inactive_threshold"};
-
-slice item_filters(slice config)
-{
-    if (json_item_count(json_get(config, "filter_subjects")) > 0)
-        return json_get(config, "filter_subjects");
-    return json_push(SLICE_EMPTY, json_get_text(config, "filter_subject").len > 0
-                                      ? json_get(config, "filter_subject")
-                                      : SLICE_LIT("\">\""));
-}
-
-bool item_filters_overlap(slice a, slice b)
-{
-    bool found = false;
-    struct arena *outer = cli_scope_begin();
-    for (struct json_walk x = json_walk_of(item_filters(a)); !found && json_next(&x);) {
-        for (struct json_walk y = json_walk_of(item_filters(b)); !found && json_next(&y);)
-            found = codec_subject_collide(json_get_text(x.value, ""), json_get_text(y.value, ""));
-    }
-    cli_scope_end(outer);
-    return found;
-}
 
 static int64_t limit_of(const struct item *stream, const char *field)
 {
@@ -55,13 +34,11 @@ static void check_one(struct item *c, const struct item *stream)
     if (item_is_changed(c) && api_needs_midge(c->wanted))
         item_refuse(c, SLICE_LIT("metadata"),
                     SLICE_LIT("ordering by key and dead letters need a midge server"));
-    if (stream->planned.retention == RETENTION_INTEREST && consumer_changes_filter(&c->changes))
-        c->risk = "may remove messages";
-    else if (consumer_changes_expire_sooner(&c->changes))
-        c->risk = "lets the server delete it when it is idle";
+    if (c->changes.count > 0)
+        c->risks = risks_of_consumer(&c->changes, c->info, json_get_text(stream->changes.after, "retention"));
 }
 
-static void check_in_work_queue(const struct item *c, const struct item *others)
+static void check_in_work_queue(const struct item *c, struct owned_subjects *filters)
 {
     slice field =
         slice_str(json_get(c->declared, "filter_subject").len > 0 ? "filter_subject" : "filter_subjects");
@@ -72,11 +49,13 @@ static void check_in_work_queue(const struct item *c, const struct item *others)
         item_refuse(c, SLICE_LIT("deliver_policy"), SLICE_LIT("a consumer of a work queue must deliver all"));
     if (c->info.len == 0 && !slice_eq_str(json_get_text(c->changes.after, "ack_policy"), "explicit"))
         item_refuse(c, SLICE_LIT("ack_policy"), SLICE_LIT("a consumer of a work queue needs explicit acks"));
-    for (const struct item *o = others; o != NULL && item_is_changed(c); o = o->next) {
-        if (o != c && item_filters_overlap(c->wanted, o->wanted))
-            item_refuse(c, field,
-                        cli_format("in a work queue its filter must not overlap with that of %s", o->name));
-    }
+    const struct item *other =
+        item_is_changed(c)
+            ? owned_subjects_find(filters, subjects_filters_of(c->wanted), subject_owner_differs, c, NULL)
+            : NULL;
+    if (other != NULL)
+        item_refuse(c, field,
+                    cli_format("in a work queue its filter must not overlap with that of %s", other->name));
 }
 
 /* Returns how many consumers the list has. */
@@ -100,7 +79,8 @@ static struct item *find_existing(const struct item *stream)
 {
     static struct names declared;
     struct item *omitted = NULL;
-    bool matters = stream->info.len > 0 && (stream->consumers != NULL || stream->changes.count > 0);
+    bool matters =
+        stream->info.len > 0 && (stream->consumers != NULL || stream->changes.count > 0 || flag_on("check"));
     for (struct item *c = stream->consumers; c != NULL; c = c->next)
         item_index(&declared, c->name, c);
     for (struct json_walk w = json_walk_of(matters ? item_infos(stream->stream) : SLICE_EMPTY);
@@ -111,7 +91,11 @@ static struct item *find_existing(const struct item *stream)
             c->info = w.value;
         } else if (!json_get_bool(config, "direct") && !json_get_bool(config, "sourcing")) {
             c = cli_alloc(sizeof *c);
-            *c = (struct item){.next = omitted, .name = cli_str(name), .wanted = config};
+            *c = (struct item){.next = omitted,
+                               .kind = ITEM_CONSUMER,
+                               .name = cli_str(name),
+                               .stream = stream->stream,
+                               .wanted = config};
             omitted = c;
         }
     }
@@ -120,18 +104,22 @@ static struct item *find_existing(const struct item *stream)
     return omitted;
 }
 
-void declared_check_consumers(const struct item *stream)
+void declared_check_consumers(struct item *stream)
 {
-    const struct item *omitted = find_existing(stream), *created = NULL;
+    stream->omitted = find_existing(stream);
+    const struct item *omitted = stream->omitted, *created = NULL;
+    struct owned_subjects filters = {.index.count = 0};
+    bool is_queue = stream->planned.retention == RETENTION_WORKQUEUE;
     for (struct item *c = stream->consumers; c != NULL; c = c->next) {
         check_one(c, stream);
         created = c->info.len == 0 ? c : created;
     }
-    for (const struct item *c = stream->consumers;
-         c != NULL && stream->planned.retention == RETENTION_WORKQUEUE; c = c->next) {
-        check_in_work_queue(c, stream->consumers);
-        check_in_work_queue(c, omitted);
+    for (int side = 0; side < 2 && is_queue; side++) {
+        for (const struct item *c = side == 0 ? stream->consumers : omitted; c != NULL; c = c->next)
+            owned_subjects_add(&filters, subjects_filters_of(c->wanted), c);
     }
+    for (const struct item *c = stream->consumers; c != NULL && is_queue; c = c->next)
+        check_in_work_queue(c, &filters);
     int64_t count = check_limits(stream, stream->consumers) + check_limits(stream, omitted);
     if (created != NULL && stream->planned.max_consumers > 0 && count > stream->planned.max_consumers)
         item_refuse(created, SLICE_EMPTY,

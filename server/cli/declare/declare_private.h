@@ -10,7 +10,8 @@
 
 #include "base/config_tree.h"
 #include "base/names.h"
-#include "server/cli/declare/config.h"
+#include "server/cli/declare/risks.h"
+#include "server/cli/declare/subjects.h"
 
 enum item_kind { ITEM_STREAM, ITEM_BUCKET, ITEM_OBJECTS, ITEM_CONSUMER };
 
@@ -27,7 +28,8 @@ struct item {
     slice info;   /* empty if it does not exist yet */
     slice wanted; /* the whole configuration to send */
     struct config_changes changes;
-    const char *risk;                      /* why it needs --force, or NULL */
+    struct risks risks;
+    struct item *omitted;                  /* the consumers of a stream that the file does not have */
     struct stream_config present, planned; /* of a stream */
     bool ordered;
     struct item *next_step;
@@ -40,6 +42,8 @@ struct item {
 extern const char *const item_blocks[ITEM_CONSUMER + 1];
 /* Returns "stream ORDERS" or "consumer ORDERS > worker". */
 slice item_title(const struct item *);
+/* Returns the item of a stream that the file does not have. */
+struct item item_of_stream(const char *name);
 /* Returns the configuration that the declared fields give a new item. */
 slice item_new_config(const struct item *, slice declared);
 /* Returns the configuration with the declared fields in place of its own. */
@@ -65,11 +69,10 @@ void item_check(const struct item *, const struct config_kind *);
 
 /* ---- consumers.c and steps.c ---- */
 
-/* Returns the filters of a consumer's configuration as a JSON array, which is never empty. */
-slice item_filters(slice config);
-bool item_filters_overlap(slice config, slice other);
 /* The stream must have been checked. */
-void declared_check_consumers(const struct item *stream);
+void declared_check_consumers(struct item *stream);
+/* A subject_owner_test that counts the other items whose steps have no place in the order yet. */
+bool item_still_holds(const void *other, const void *item);
 /* Appends the steps for a stream and its consumers to a list, and returns its new end. */
 struct item **declared_steps(struct item **end, struct item *stream);
 
@@ -81,13 +84,17 @@ slice source_place(const struct cfg_value *);
 /* Returns whether the value's line has this word, with quotes around it or without. The tree does not say how
  * a value was written. */
 bool source_line_has(const struct cfg_value *, slice word, bool quoted);
+/* Returns whether a number or a boolean was written as this word. */
+bool source_has_plain(const struct cfg_value *, slice word);
 
 /* ---- read.c, plan.c and write.c ---- */
 
-/* Returns the file's streams, each with its consumers. */
-struct item *declared_read(const char *path);
+/* Appends the file's streams to a list, each with its consumers, and returns its new end. */
+struct item **declared_read(struct item **end, const char *path);
 /* Compares them with the server and checks each change. Returns the steps, which `next_step` links. */
 struct item *declared_plan(struct item *streams);
+/* After that, returns the server's streams that the file does not have. */
+const struct item *declared_omitted(void);
 /* Prints a JSON object in the configuration language. */
 void declared_print(slice json);
 

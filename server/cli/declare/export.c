@@ -1,7 +1,6 @@
 /* midge export: prints an account's streams, buckets and consumers with the fields that are not defaults. */
 #include "jetstream/config/document.h"
 #include "jetstream/config/tier_settings.h"
-#include "server/cli/bucket.h"
 #include "server/cli/commands.h"
 #include "server/cli/declare/declare_private.h"
 #include "server/cli/json.h"
@@ -107,11 +106,8 @@ static struct codec_out blocks[ITEM_CONSUMER + 1];
 
 static void export_stream(const struct listed *stream)
 {
-    const char *name = cli_str(stream->name), *bucket = strchr(name, '_');
-    struct item s = {.kind = ITEM_STREAM, .name = name, .stream = name};
-    bool is_kv = slice_starts(stream->name, SLICE_LIT(KV_PREFIX));
-    if ((is_kv || slice_starts(stream->name, SLICE_LIT(OBJECT_PREFIX))) && bucket_name_is_valid(bucket + 1))
-        s = (struct item){.kind = is_kv ? ITEM_BUCKET : ITEM_OBJECTS, .name = bucket + 1, .stream = name};
+    const char *name = cli_str(stream->name);
+    const struct item s = item_of_stream(name);
     for (const struct listed *c = sorted(item_infos(name), "durable_name"); c->name.len > 0; c++) {
         if (json_get_bool(c->config, "direct") || json_get_bool(c->config, "sourcing"))
             continue;

@@ -13,6 +13,16 @@ slice item_title(const struct item *item)
                                        : cli_format("%s %s", nouns[item->kind], item->name);
 }
 
+struct item item_of_stream(const char *name)
+{
+    const char *bucket = strchr(name, '_');
+    bool is_kv = slice_starts(slice_str(name), SLICE_LIT(KV_PREFIX));
+    if ((is_kv || slice_starts(slice_str(name), SLICE_LIT(OBJECT_PREFIX))) &&
+        bucket_name_is_valid(bucket + 1))
+        return (struct item){.kind = is_kv ? ITEM_BUCKET : ITEM_OBJECTS, .name = bucket + 1, .stream = name};
+    return (struct item){.kind = ITEM_STREAM, .name = name, .stream = name};
+}
+
 /* Blocks are merged field by field. An empty block removes the field, unless that is the metadata. */
 slice item_merge(slice config, slice declared)
 {
@@ -21,9 +31,7 @@ slice item_merge(slice config, slice declared)
     for (struct json_walk w = json_walk_of(declared); json_next(&w);) {
         slice value = w.value;
         if (slice_eq_str(w.key, "metadata")) {
-            value = json_get(config, "metadata");
-            for (struct json_walk pair = json_walk_of(w.value); json_next(&pair);)
-                value = json_set_key(value, pair.key, pair.value);
+            value = json_merge(json_get(config, "metadata"), w.value);
         } else if (value.ptr[0] == '{') {
             value =
                 json_item_count(value) == 0 ? SLICE_EMPTY : item_merge(json_get_key(config, w.key), value);

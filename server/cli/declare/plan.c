@@ -2,13 +2,13 @@
 #include "base/names.h"
 #include "server/cli/api.h"
 #include "server/cli/declare/declare_private.h"
+#include "server/cli/declare/mistakes.h"
 #include "server/cli/json.h"
-#include "server/cli/settings.h"
 
-#include <midge/subject.h>
-
-static struct names streams; /* those of the file and those of the server */
-static struct item *omitted; /* the server's streams that the file does not have */
+static struct names streams;                   /* those of the file and those of the server */
+static struct item *omitted;                   /* the server's streams that the file does not have */
+static struct owned_subjects planned_subjects; /* of all streams afterwards */
+static struct owned_subjects held_subjects;    /* the present ones of the streams that change */
 
 static void parse(slice json, struct stream_config *into)
 {
@@ -25,52 +25,29 @@ static const struct stream_config *find_planned(void *ctx, slice name)
     return item != NULL ? &item->planned : NULL;
 }
 
-/* Returns whether a stream that refuses messages at a limit would remove old ones instead. */
-static bool starts_to_discard(const struct stream_config *old, const struct stream_config *next)
-{
-    return (old->discard == STORE_DISCARD_NEW && next->discard == STORE_DISCARD_OLD &&
-            (next->max_msgs > 0 || next->max_bytes > 0)) ||
-           (old->discard_new_per_subject && !next->discard_new_per_subject && next->max_msgs_per_subject > 0);
-}
-
 static void check_stream(struct item *s)
 {
-    const struct codec_info *server = connection_info();
     const struct config_kind kind = {.find = find_planned};
     item_compare(s, &kind);
     item_check(s, &kind);
     parse(s->changes.after, &s->planned);
-    if (item_is_changed(s) && s->planned.num_replicas > 1 && server->jetstream && server->cluster.len == 0 &&
-        strcmp(settings_get()->api_prefix, "$JS.API") == 0)
+    if (item_is_changed(s) && s->planned.num_replicas > 1 && api_is_single_server())
         item_refuse(s, SLICE_LIT("num_replicas"), SLICE_LIT("more than one replica needs a cluster"));
-    if (stream_changes_remove_messages(&s->changes, s->info) || starts_to_discard(&s->present, &s->planned))
-        s->risk = "may remove messages";
-    else if (s->planned.sealed && !s->present.sealed && s->present.name.len > 0)
-        s->risk = "seals it for good";
+    s->risks = risks_of_stream(&s->changes, s->info);
     declared_check_consumers(s);
 }
 
-/* Returns a subject of `a` that overlaps one of `b`, or NULL. */
-static const slice *overlap(const struct stream_config *a, const struct stream_config *b)
+static void check_subjects(const struct item *s)
 {
-    for (size_t i = 0; i < a->subjects.count; i++) {
-        for (size_t k = 0; k < b->subjects.count; k++) {
-            if (codec_subject_collide(a->subjects.items[i], b->subjects.items[k]))
-                return &a->subjects.items[i];
-        }
-    }
-    return NULL;
-}
-
-static void check_subjects(const struct item *s, const struct item *others)
-{
-    for (const struct item *o = others; o != NULL && item_is_changed(s); o = o->next) {
-        const slice *subject = o != s ? overlap(&s->planned, &o->planned) : NULL;
-        if (subject != NULL)
-            item_refuse(
-                s, SLICE_LIT("subjects"),
-                cli_format("the subject %.*s overlaps with %.*s", CLI_S(*subject), CLI_S(item_title(o))));
-    }
+    slice subject = SLICE_EMPTY;
+    const struct item *other =
+        item_is_changed(s) ? owned_subjects_find(&planned_subjects, json_get(s->changes.after, "subjects"),
+                                                 subject_owner_differs, s, &subject)
+                           : NULL;
+    if (other != NULL)
+        item_refuse(
+            s, SLICE_LIT("subjects"),
+            cli_format("the subject %.*s overlaps with %.*s", CLI_S(subject), CLI_S(item_title(other))));
 }
 
 /* Returns the name of the i-th source or, after those, of the mirror's origin. It is empty for another
@@ -102,14 +79,39 @@ static void note_absent_origins(const struct item *s)
     }
 }
 
-/* Returns a stream that must give up a subject before this one can take it, or NULL. */
-static const struct item *awaited_holder(const struct item *s, const struct item *waiting)
+static bool is_planned_subject(slice subject)
 {
-    for (const struct item *o = waiting; o != NULL && item_is_changed(s); o = o->next) {
-        if (o != s && o->changes.count > 0 && overlap(&s->planned, &o->present) != NULL)
-            return o;
+    return owned_subjects_find(&planned_subjects, json_push(SLICE_EMPTY, json_of_text(subject)),
+                               subject_owner_differs, NULL, NULL) != NULL;
+}
+
+/* A new consumer beside one that the file lacks is often that one under another name. */
+static void note_mistakes(const struct item *s)
+{
+    const struct item *created = NULL;
+    if (item_is_changed(s))
+        mistakes_of_stream(item_title(s), s->info.len > 0 ? s->changes.before : SLICE_EMPTY,
+                           s->changes.after);
+    note_absent_origins(s);
+    for (const struct item *c = s->consumers; c != NULL; c = c->next) {
+        created = c->info.len == 0 ? c : created;
+        if (item_is_changed(c))
+            mistakes_of_consumer(item_title(c), json_get(c->info, "config"), c->wanted, s->changes.after,
+                                 is_planned_subject);
     }
-    return NULL;
+    for (const struct item *c = s->omitted; c != NULL && created != NULL; c = c->next) {
+        if (json_get_text(c->wanted, "durable_name").len > 0)
+            cli_note("warning: %.*s is not in the file, and remains; if %s replaces it, delete it with "
+                     "`midge consumer rm`",
+                     CLI_S(item_title(c)), created->name);
+    }
+}
+
+/* Returns whether another stream must give up a subject before this one can take it. */
+static bool awaits_holder(const struct item *s)
+{
+    return item_is_changed(s) && owned_subjects_find(&held_subjects, json_get(s->changes.after, "subjects"),
+                                                     item_still_holds, s, NULL) != NULL;
 }
 
 static struct item *in_order(struct item *waiting)
@@ -118,7 +120,7 @@ static struct item *in_order(struct item *waiting)
     for (bool stuck = false; waiting != NULL;) { /* Streams may take each other's messages, in a cycle. */
         struct item **before = end;
         for (struct item **at = &waiting, *s; (s = *at) != NULL;) {
-            if ((awaits_origin(s) && !(stuck && end == before)) || awaited_holder(s, waiting) != NULL) {
+            if ((awaits_origin(s) && !(stuck && end == before)) || awaits_holder(s)) {
                 at = &s->next;
                 continue;
             }
@@ -146,7 +148,10 @@ struct item *declared_plan(struct item *declared)
         struct item *s = names_get(&streams, slice_str(name));
         if (s == NULL) {
             s = cli_alloc(sizeof *s);
-            *s = (struct item){.next = omitted, .name = name, .stream = name, .ordered = true};
+            *s = item_of_stream(name);
+            s->next = omitted;
+            s->ordered = true;
+            owned_subjects_add(&planned_subjects, json_get(w.value, "config.subjects"), s);
             item_index(&streams, name, s);
             parse(json_get(w.value, "config"), &s->planned);
             omitted = s;
@@ -158,16 +163,23 @@ struct item *declared_plan(struct item *declared)
         parse(json_get(s->info, "config"), &s->present);
         parse(s->wanted, &s->planned);
     }
-    for (struct item *s = declared; s != NULL; s = s->next)
-        check_stream(s);
     for (struct item *s = declared; s != NULL; s = s->next) {
-        check_subjects(s, declared);
-        check_subjects(s, omitted);
+        check_stream(s);
+        owned_subjects_add(&planned_subjects, json_get(s->changes.after, "subjects"), s);
+        owned_subjects_add(&held_subjects,
+                           s->changes.count > 0 ? json_get(s->info, "config.subjects") : SLICE_EMPTY, s);
     }
+    for (struct item *s = declared; s != NULL; s = s->next)
+        check_subjects(s);
     struct item *ordered = in_order(declared), *steps = NULL, **end = &steps;
     for (struct item *s = ordered; s != NULL; s = s->next)
         end = declared_steps(end, s);
     for (const struct item *s = ordered; s != NULL; s = s->next)
-        note_absent_origins(s);
+        note_mistakes(s);
     return steps;
+}
+
+const struct item *declared_omitted(void)
+{
+    return omitted;
 }

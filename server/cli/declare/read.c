@@ -46,7 +46,7 @@ static const struct cfg_entry *entries_of(const struct cfg_value *v, slice key)
 /* Returns whether a number was written without a unit. */
 static bool is_plain(const struct cfg_value *v)
 {
-    return v->type == CFG_INTEGER && source_line_has(v, json_of_int(v->integer), false);
+    return v->type == CFG_INTEGER && source_has_plain(v, json_of_int(v->integer));
 }
 
 static slice text_of(const struct cfg_value *v, slice key)
@@ -88,21 +88,21 @@ static slice number_of(const struct codec_json_field *f, const struct cfg_value 
 
 static slice metadata_of(const struct cfg_value *v, slice key)
 {
-    slice all = SLICE_LIT("{}");
+    struct json_list all = json_list_new();
     for (const struct cfg_entry *e = entries_of(v, key); e != NULL; e = e->next) {
         const struct cfg_value *value =
             v->type == CFG_LIST ? cfg_get(e->value->map, SLICE_LIT("value")) : e->value;
         if (value == NULL)
             refuse(e->value, key, "a name and a value in each block");
-        slice text = is_plain(value) ? json_of_text(json_of_int(value->integer))
-                     : value->type == CFG_BOOL &&
-                             source_line_has(value, slice_str(value->boolean ? "true" : "false"), false)
-                         ? slice_str(value->boolean ? "\"true\"" : "\"false\"")
-                         : text_of(value, e->key);
+        slice text =
+            is_plain(value) ? json_of_text(json_of_int(value->integer))
+            : value->type == CFG_BOOL && source_has_plain(value, slice_str(value->boolean ? "true" : "false"))
+                ? slice_str(value->boolean ? "\"true\"" : "\"false\"")
+                : text_of(value, e->key);
         if (!slice_starts(e->key, SLICE_LIT("_nats.")))
-            all = json_set_key(all, e->key, text);
+            json_list_put(&all, e->key, text);
     }
-    return all;
+    return json_list_end_object(&all);
 }
 
 static slice block_of(const struct codec_json_table *, const struct cfg_value *, slice key, struct item *);
@@ -117,9 +117,26 @@ static slice element_of(const struct codec_json_field *f, const struct cfg_value
     return f->type == CODEC_JSON_T_INTS ? number_of(f, v, key) : text_of(v, key);
 }
 
+/* The server's tables can only test a word, so this tries all that any field has. */
+static slice allowed_words(const struct codec_json_field *f)
+{
+    slice allowed = SLICE_EMPTY;
+    for (slice rest = SLICE_LIT(
+             "file memory limits interest workqueue old new all last last_per_subject by_start_sequence "
+             "by_start_time explicit "
+             "none s2 flow_control instant original default async overflow pinned_client prioritized");
+         rest.len > 0;) {
+        slice word = cli_split(&rest, ' ');
+        if (f->read(json_of_text(word), cli_alloc(f->size), &(struct codec_arena){0}))
+            allowed =
+                cli_format("%.*s%s%.*s", CLI_S(allowed), allowed.len > 0 ? ", " : "; it takes ", CLI_S(word));
+    }
+    return allowed;
+}
+
 static slice value_of(const struct codec_json_field *f, const struct cfg_value *v, slice key)
 {
-    slice list = SLICE_LIT("[]");
+    struct json_list list = json_list_new();
     switch (f->type) {
     case CODEC_JSON_T_BOOL:
         if (v->type != CFG_BOOL)
@@ -134,12 +151,12 @@ static slice value_of(const struct codec_json_field *f, const struct cfg_value *
     case CODEC_JSON_T_INTS:
     case CODEC_JSON_T_OBJECTS:
         for (size_t i = 0; i < (v->type == CFG_LIST ? v->list->count : 1); i++)
-            list = json_push(list, element_of(f, v->type == CFG_LIST ? v->list->items[i] : v, key));
-        return list;
+            json_list_add(&list, element_of(f, v->type == CFG_LIST ? v->list->items[i] : v, key));
+        return json_list_end(&list);
     case CODEC_JSON_T_CUSTOM:
         if (!f->read(text_of(v, key), cli_alloc(f->size), &(struct codec_arena){0}))
-            cli_fail(CLI_USAGE, "%.*s: %.*s cannot be \"%.*s\"", CLI_S(source_place(v)), CLI_S(key),
-                     CLI_S(v->string));
+            cli_fail(CLI_USAGE, "%.*s: %.*s cannot be \"%.*s\"%.*s", CLI_S(source_place(v)), CLI_S(key),
+                     CLI_S(v->string), CLI_S(allowed_words(f)));
         return text_of(v, key);
     default:
         return element_of(f, v, key);
@@ -222,10 +239,15 @@ static struct item **read_items(struct item **end, enum item_kind kind, const st
     return end;
 }
 
-struct item *declared_read(const char *path)
+struct item **declared_read(struct item **end, const char *path)
 {
-    struct item *first = NULL, **end = &first;
-    for (const struct cfg_entry *e = source_parse(path)->map->first; e != NULL; e = e->next) {
+    const struct cfg_map *root = source_parse(path)->map;
+    if (cfg_get(root, SLICE_LIT("config")) != NULL && cfg_get(root, SLICE_LIT("created")) != NULL)
+        cli_fail(CLI_USAGE,
+                 "%s is the output of an `info` command; put its `config` into {\"streams\": [ ]}, or start "
+                 "from `midge export`",
+                 path);
+    for (const struct cfg_entry *e = root->first; e != NULL; e = e->next) {
         struct spelling near = spelling_of(e->key);
         unsigned kind = ITEM_STREAM;
         for (; kind < ITEM_CONSUMER && !slice_eq_str(e->key, item_blocks[kind]); kind++)
@@ -235,5 +257,5 @@ struct item *declared_read(const char *path)
         else
             end = read_items(end, (enum item_kind)kind, e->value, NULL);
     }
-    return first;
+    return end;
 }

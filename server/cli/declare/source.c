@@ -16,6 +16,7 @@ struct file {
     const char *path;
     slice *lines;
     size_t count;
+    bool is_json;
 };
 
 static struct arena *arena; /* of the tree */
@@ -30,7 +31,7 @@ static slice text_of(const char *path, const char *shown)
     size_t count = 1;
     for (size_t i = 0; i < text.len; i++)
         count += text.ptr[i] == '\n';
-    *f = (struct file){files, shown, cli_alloc(count * sizeof(slice)), 0};
+    *f = (struct file){files, shown, cli_alloc(count * sizeof(slice)), 0, json_is_object(text)};
     for (slice rest = text; rest.len > 0;)
         f->lines[f->count++] = cli_split(&rest, '\n');
     files = f;
@@ -128,20 +129,35 @@ static struct cfg_value *tree_of_json(slice json, struct position *p, int depth)
     return v;
 }
 
+/* YAML has lines that end with the colon after a key, and may begin with three dashes. */
+static bool looks_like_yaml(const struct file *f)
+{
+    for (size_t i = 0; i < f->count; i++) {
+        slice line = f->lines[i];
+        if (slice_eq_str(line, "---") ||
+            (line.len > 1 && isalpha(line.ptr[0]) && line.ptr[line.len - 1] == ':'))
+            return true;
+    }
+    return false;
+}
+
 const struct cfg_value *source_parse(const char *path)
 {
     const char *shown = strcmp(path, "-") == 0 ? "(standard input)" : path;
     slice error = SLICE_EMPTY;
-    if ((arena = arena_new(0)) == NULL)
+    if (arena == NULL && (arena = arena_new(0)) == NULL)
         cli_fail(CLI_FAILED, "out of memory");
     slice text = text_of(path, shown);
     if (text.len == 0) /* as a failed export leaves it */
         cli_fail(CLI_USAGE, "%s is empty", shown);
-    if (json_is_object(text))
+    if (files->is_json)
         return tree_of_json(text, &(struct position){shown, text.ptr, 1}, 0);
     const struct cfg_value *root = cfg_parse(&cfg_source_system, shown, text, arena, &error);
     if (root == NULL)
-        cli_fail(CLI_USAGE, "%s: %.*s", shown, CLI_S(error));
+        cli_fail(CLI_USAGE, "%s: %.*s%s", shown, CLI_S(error),
+                 looks_like_yaml(files) ? "; this looks like YAML, but the file must be JSON or in the "
+                                          "server's configuration language, with blocks in { }"
+                                        : "");
     check_repeats(shown, text, cli_alloc(NESTING_MAX * sizeof(struct cfg_map)), 0);
     return root;
 }
@@ -156,17 +172,27 @@ static bool is_quote(int c)
     return c == '"' || c == '\'';
 }
 
+static const struct file *file_of(const struct cfg_value *v)
+{
+    const struct file *f = files;
+    while (f != NULL && strcmp(f->path, v->file) != 0)
+        f = f->next;
+    if (f == NULL) /* an included file */
+        text_of(v->file, v->file);
+    return f != NULL ? f : files;
+}
+
+/* JSON has no units, and may be one long line. */
+bool source_has_plain(const struct cfg_value *v, slice word)
+{
+    return !v->bare && v->file != NULL && (file_of(v)->is_json || source_line_has(v, word, false));
+}
+
 bool source_line_has(const struct cfg_value *v, slice word, bool quoted)
 {
     if (v->bare || v->file == NULL)
         return false;
-    const struct file *f = files;
-    while (f != NULL && strcmp(f->path, v->file) != 0)
-        f = f->next;
-    if (f == NULL) { /* an included file */
-        text_of(v->file, v->file);
-        f = files;
-    }
+    const struct file *f = file_of(v);
     slice line = v->line >= 1 && (size_t)v->line <= f->count ? f->lines[v->line - 1] : SLICE_EMPTY;
     for (size_t at = 0; at + word.len <= line.len; at++) {
         int before = at > 0 ? line.ptr[at - 1] : ' ',

@@ -3,8 +3,6 @@
 #include "server/cli/declare/declare_private.h"
 #include "server/cli/json.h"
 
-#include <midge/subject.h>
-
 static struct item **append(struct item **end, struct item *step)
 {
     step->ordered = true;
@@ -45,27 +43,20 @@ static slice permissive(const struct item *s)
     return config;
 }
 
-static bool covers(slice filters, slice subject)
-{
-    for (struct json_walk w = json_walk_of(filters); json_next(&w);) {
-        if (codec_subject_subset(subject, json_get_text(w.value, "")))
-            return true;
-    }
-    return false;
-}
-
 /* Returns the consumer's new configuration with its old filters too. No filter may contain another. */
 static slice widened(const struct item *c)
 {
-    slice next = item_filters(c->wanted), kept = SLICE_LIT("[]");
-    for (struct json_walk w = json_walk_of(item_filters(json_get(c->info, "config"))); json_next(&w);)
-        kept = covers(next, json_get_text(w.value, "")) ? kept : json_push(kept, w.value);
+    slice next = subjects_filters_of(c->wanted),
+          kept = subjects_outside(subjects_filters_of(json_get(c->info, "config")), next);
+    struct json_list all = json_list_new();
     if (json_item_count(kept) == 0)
         return SLICE_EMPTY;
-    slice all = kept;
-    for (struct json_walk w = json_walk_of(next); json_next(&w);)
-        all = covers(kept, json_get_text(w.value, "")) ? all : json_push(all, w.value);
-    return item_merge(c->wanted, json_set(SLICE_LIT("{}"), "filter_subjects", all));
+    for (int side = 0; side < 2; side++) {
+        for (struct json_walk w = json_walk_of(side == 0 ? kept : subjects_outside(next, kept));
+             json_next(&w);)
+            json_list_add(&all, w.value);
+    }
+    return item_merge(c->wanted, json_set(SLICE_LIT("{}"), "filter_subjects", json_list_end(&all)));
 }
 
 /* Interest is added before any is taken away. */
@@ -85,23 +76,29 @@ static struct item **order_by_interest(struct item **end, const struct item *s)
     return end;
 }
 
-static bool awaits_filter(const struct item *c, const struct item *others)
+bool item_still_holds(const void *other, const void *item)
 {
-    for (const struct item *o = others; o != NULL && item_is_changed(c); o = o->next) {
-        if (o != c && !o->ordered && o->changes.count > 0 &&
-            item_filters_overlap(c->wanted, json_get(o->info, "config")))
-            return true;
-    }
-    return false;
+    return other != item && !((const struct item *)other)->ordered;
+}
+
+static bool awaits_filter(const struct item *c, struct owned_subjects *held)
+{
+    return item_is_changed(c) &&
+           owned_subjects_find(held, subjects_filters_of(c->wanted), item_still_holds, c, NULL) != NULL;
 }
 
 /* In a work queue a subject must be given up before another consumer takes it. */
 static struct item **order_in_work_queue(struct item **end, const struct item *s)
 {
+    struct owned_subjects held = {.index.count = 0};
+    for (const struct item *c = s->consumers; c != NULL; c = c->next) {
+        if (c->changes.count > 0)
+            owned_subjects_add(&held, subjects_filters_of(json_get(c->info, "config")), c);
+    }
     for (struct item **before = NULL; before != end;) {
         before = end;
         for (struct item *c = s->consumers; c != NULL; c = c->next)
-            end = c->ordered || awaits_filter(c, s->consumers) ? end : append(end, c);
+            end = c->ordered || awaits_filter(c, &held) ? end : append(end, c);
     }
     for (const struct item *c = s->consumers; c != NULL; c = c->next) {
         if (!c->ordered)

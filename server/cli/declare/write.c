@@ -44,7 +44,7 @@ static bool can_be_key(slice key)
 static slice writable(slice object)
 {
     bool all = true;
-    slice list = SLICE_EMPTY;
+    struct json_list list = json_list_new();
     for (struct json_walk w = json_walk_of(object); all && json_next(&w);)
         all = can_be_key(w.key);
     for (struct json_walk w = json_walk_of(object); !all && json_next(&w);) {
@@ -53,9 +53,9 @@ static slice writable(slice object)
             block = json_set(block, "value", w.value);
         for (struct json_walk member = json_walk_of(w.value); json_next(&member);)
             block = json_set_key(block, member.key, member.value);
-        list = json_push(list, block);
+        json_list_add(&list, block);
     }
-    return all ? object : list;
+    return all ? object : json_list_end(&list);
 }
 
 static void print_members(slice object, int indent);

@@ -5,6 +5,7 @@
 #include "server/cli/json.h"
 #include "server/cli/object/object_private.h"
 #include "server/cli/output.h"
+#include "server/cli/question.h"
 #include "server/cli/reader.h"
 
 #include <limits.h>
@@ -67,7 +68,7 @@ static void open_target(const char *path)
     }
     bool exists = lstat(path, &st) == 0;
     if (exists)
-        output_confirm("replace the file %s", path);
+        question_confirm_local("replace the file %s", path);
     const char *slash = strrchr(path, '/');
     download.partial =
         cli_str(cli_format("%.*s.midge-%.*s.partial", slash != NULL ? (int)(slash + 1 - path) : 0, path,

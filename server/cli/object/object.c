@@ -6,6 +6,7 @@
 #include "server/cli/json.h"
 #include "server/cli/object/object_private.h"
 #include "server/cli/output.h"
+#include "server/cli/question.h"
 #include "server/cli/reader.h"
 #include "server/cli/template.h"
 
@@ -150,9 +151,11 @@ static void run_del(void)
         return;
     }
     slice name = slice_str(operand(1)), record = object_need(bucket_operand(), name);
-    output_confirm("delete the object %s > %s", operand(0), operand(1));
+    question_confirm("delete the object %s > %s", operand(0), operand(1));
     slice marker = json_set(json_set(record, "deleted", SLICE_LIT("true")), "digest", SLICE_EMPTY);
     marker = json_set(json_set(marker, "size", SLICE_LIT("0")), "chunks", SLICE_LIT("0"));
+    /* A purge of chunks that do not exist tests the right, before the record is gone. */
+    object_purge(operand(0), json_set(record, "nuid", json_of_text(cli_random_text(22))));
     interrupt_undo_with(nothing_to_undo); /* A signal between the two requests would orphan the chunks. */
     api_publish(object_record_subject(operand(0), name), OBJECT_ROLLUP, marker);
     object_purge(operand(0), record);
@@ -162,7 +165,7 @@ static void run_del(void)
 
 static void run_seal(void)
 {
-    output_confirm("seal bucket %s, which cannot be undone", bucket_operand());
+    question_confirm("seal bucket %s, which cannot be undone", bucket_operand());
     slice config = json_get(bucket_call(BUCKET_OBJECTS, operand(0), "INFO", SLICE_EMPTY), "config");
     bucket_call(BUCKET_OBJECTS, operand(0), "UPDATE", json_set(config, "sealed", SLICE_LIT("true")));
     output_line("Bucket %s was sealed", operand(0));

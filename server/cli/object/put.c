@@ -6,6 +6,7 @@
 #include "server/cli/json.h"
 #include "server/cli/object/object_private.h"
 #include "server/cli/output.h"
+#include "server/cli/question.h"
 #include "server/cli/template.h"
 
 #include <sys/stat.h>
@@ -132,14 +133,13 @@ void run_object_put(void)
     slice headers = headers_as_json();
     FILE *from = standard ? stdin : fopen(path, "rbe");
     path_check(from != NULL && fstat(fileno(from), &st) == 0, "read", path);
-    int64_t most = connection_info()->max_payload,
-            chunk = flag_number("chunk-size", CHUNK < most ? CHUNK : most);
+    int64_t most = connection_max_payload(), chunk = flag_number("chunk-size", CHUNK < most ? CHUNK : most);
     if (chunk < 1 || chunk > most)
         cli_fail(CLI_USAGE, "--chunk-size must be from 1 to the server's maximum payload, %lld",
                  (long long)most);
     slice earlier = object_find(bucket, name);
     if (earlier.len > 0)
-        output_confirm("replace the object %s > %.*s", bucket, CLI_S(name));
+        question_confirm("replace the object %s > %.*s", bucket, CLI_S(name));
     upload.record = flags_apply(json_set(
         cli_format(
             "{\"name\":%.*s,\"bucket\":\"%s\",\"nuid\":\"%.*s\",\"options\":{\"max_chunk_size\":%lld}}",

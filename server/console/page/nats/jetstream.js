@@ -31,7 +31,8 @@ export function token(name) {
 }
 
 /**
- * Like Promise.all over items.map(work), with a bounded number of calls in flight.
+ * Like Promise.all over items.map(work), with a bounded number of calls in flight. After a failure it begins no further
+ * call, and rejects only when those in flight have ended.
  * @template T, R
  * @param {T[]} items
  * @param {(item: T) => Promise<R>} work
@@ -40,10 +41,20 @@ export async function mapSome(items, work) {
     /** @type {R[]} */
     const results = [];
     const queue = items.entries();
+    /** @type {unknown[]} */
+    const errors = [];
     await Promise.all(Array.from({ length: 32 }, async () => {
-        for (const [i, item] of queue)
-            results[i] = await work(item);
+        for (const [i, item] of queue) {
+            try {
+                if (errors.length === 0)
+                    results[i] = await work(item);
+            } catch (error) {
+                errors.push(error);
+            }
+        }
     }));
+    if (errors.length > 0)
+        throw errors[0];
     return results;
 }
 

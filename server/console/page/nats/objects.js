@@ -112,6 +112,8 @@ export class ObjectStore {
     /** @param {StoredMessage} message the record as it was listed */
     async delete(message) {
         const record = recordOf(message);
+        // A purge of chunks that do not exist tests the right, before the record is gone.
+        await this.#purge(record?.nuid ? { nuid: randomToken() } : undefined);
         await this.#write(message.subject, { ...record, deleted: true, size: 0, chunks: 0, digest: undefined }, message);
         await this.#purge(record);
     }

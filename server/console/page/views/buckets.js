@@ -27,6 +27,9 @@ const keyOf = ({ subject }) => subject.split('.').slice(2).join('.');
 /** @type {(message: Message) => 'deleted' | 'purged' | undefined} */
 const removal = (m) => (header(m, 'KV-Operation') === 'DEL' ? 'deleted' : header(m, 'KV-Operation') === 'PURGE' || header(m, 'Nats-Marker-Reason') ? 'purged' : undefined);
 
+/** @type {(m?: Message) => string | undefined} the time to live of a value; a plain number is seconds */
+const ttlOf = (m) => (m && !removal(m) ? header(m, 'Nats-TTL')?.replace(/^\d+$/, '$&s') : undefined);
+
 /** @type {(info: StreamInfo) => string} A mirror without transforms stores the subjects of its origin. */
 const prefixOf = ({ config: { name: own, mirror } }) => `$KV.${(mirror?.name.startsWith('KV_') && !mirror.subject_transforms ? mirror.name : own).slice(3)}.`;
 
@@ -37,27 +40,29 @@ const revisionLine = (m) => messageLine(`${m.seq}`, m.time, [keyOf(m), ' ', [rem
  * Opens the editor of a key, which stores the value only if the key is still at the revision that the user has seen.
  * @param {Context} context
  * @param {StreamInfo} info
- * @param {{ key?: string, revision?: bigint, text?: string }} start nothing for a new key
+ * @param {{ key?: string, revision?: bigint, text?: string, ttl?: string }} start nothing for a new key
  */
-function editKey({ js }, info, { key: given, revision, text = '' }) {
+function editKey({ js }, info, { key: given, revision, text = '', ttl }) {
     const bucket = info.config.name.slice(3), keyField = input('key', given, 'shop.currency'), value = textarea('value', text, 10), conflict = h('div', 'stack');
     // A text field turns CR LF into LF, so a value with such line ends gets them back.
     const lineEnd = text.includes('\r\n') && !/(?<!\r)\n/.test(text) ? '\r\n' : '\n';
     keyField.disabled = given !== undefined;
     ask(given === undefined ? `New key in ${bucket}` : `Edit ${given}`, {
-        verb: 'Save', body: [field('Key', keyField), field('Value', value), conflict],
+        verb: 'Save', body: [field('Key', keyField), field('Value', value, ttl && `It keeps its time to live of ${ttl}, which begins again.`), conflict],
         plan() {
             const key = keyField.value.trim(), typed = value.value.replaceAll('\n', lineEnd), data = encode(typed), subject = `$KV.${bucket}.${key}`;
             if (!KEY.test(key))
                 throw new Error('A key consists of letters, digits and - _ / =, with single dots between its parts.');
             return {
-                command: revision !== undefined ? js.command('kv update', [bucket, key, typed, revision])
+                command: revision !== undefined ? js.command('kv update', [bucket, key, typed, revision], { ttl })
                     : fitsOperand(data) ? js.command('kv create', [bucket, key, typed]) : js.command('kv create', [bucket, key], {}, data),
                 async run() {
                     const last = revision === undefined ? await js.message(info, { last_by_subj: subject }) : undefined;
                     const expected = revision ?? (last && removal(last) ? last.seq : 0n);
+                    /** @type {Fields} */
+                    const headers = [['Nats-Expected-Last-Subject-Sequence', `${expected}`]];
                     try {
-                        const { seq } = await js.request(js.keySubject(subject), data, { headers: [['Nats-Expected-Last-Subject-Sequence', `${expected}`]] });
+                        const { seq } = await js.request(js.keySubject(subject), data, { headers: ttl ? [...headers, ['Nats-TTL', ttl]] : headers });
                         return `${key} was saved as revision ${seq}`;
                     } catch (error) {
                         if (!hasCode(error, ERRORS.wrongSequence, ERRORS.sequenceInFlight))
@@ -163,7 +168,7 @@ export function keyView(context) {
     });
     /** @type {(label: string, m: StoredMessage, style?: 'primary') => Child} */
     const editButton = (label, m, style) => !shown.info.config.mirror && asText(m.data) !== undefined &&
-        button(label, () => editKey(context, shown.info, { key, revision: shown.last?.seq, text: asText(m.data) }), style);
+        button(label, () => editKey(context, shown.info, { key, revision: shown.last?.seq, text: asText(m.data), ttl: ttlOf(shown.last) }), style);
     const value = drawnOnce((m) => payload(m.data, key));
     const revisions = new MessageList(revisionLine, (m) => [messageBody(m), !removal(m) && actions(editButton('Restore this value', m))]);
 

@@ -1,5 +1,6 @@
 // The dialogs that create, pause, reset and delete a consumer.
 import { ApiError, token } from '../nats/jetstream.js';
+import { withSafeguards } from '../nats/risks.js';
 import { localTime, readDuration, readInteger, writeDuration } from '../text/units.js';
 import { address, go } from '../ui/address.js';
 import { ask, confirm, field, input } from '../ui/dialog.js';
@@ -19,20 +20,6 @@ export const CONSUMER_SETTINGS = [
 
 /** @typedef {(context: Context, consumer: ConsumerInfo) => void} Change */
 
-/**
- * Adds what the options of `midge consumer add` imply: settings are pinned, and a job becomes a dead letter before it `expires`.
- * @type {(config: Config, expires: boolean) => Config}
- */
-function withSafeguards(config, expires) {
-    const metadata = { ...config.metadata };
-    if (!Object.keys(metadata).some((key) => key.startsWith('midge.')))
-        return config;
-    metadata['midge.pin'] = 'true';
-    if (expires && metadata['midge.dead_letter'])
-        metadata['midge.expire_after'] = 'auto';
-    return { ...config, metadata };
-}
-
 /** @type {(context: Context, stream: string) => void} */
 export function createConsumer({ js }, stream) {
     const name = input('name', '', 'workers');
@@ -51,7 +38,7 @@ export function createConsumer({ js }, stream) {
                     // Permissions can restrict a user to consumers with certain filters, which the subject therefore names.
                     const filter = config.filter_subject ? `.${config.filter_subject}` : '';
                     const create = (/** @type {boolean} */ expires) => js.call(`CONSUMER.CREATE.${stream}.${consumer}${filter}`,
-                        { stream_name: stream, config: json ? config : withSafeguards(config, expires), action: 'create' });
+                        { stream_name: stream, config: withSafeguards({}, config, expires), action: 'create' });
                     await create(!stream.startsWith('KV_')).catch((error) => {
                         if (!(error instanceof ApiError && error.message.includes('expire_after')))
                             throw error;

@@ -1,12 +1,14 @@
 // The dialogs that create, edit, purge and delete a stream.
 import { token } from '../nats/jetstream.js';
 import { checkSubject } from '../nats/protocol.js';
+import { HEADLINES, loadOrigins, streamRisks, withSafeguards } from '../nats/risks.js';
 import { plural, readInteger } from '../text/units.js';
 import { address, go } from '../ui/address.js';
 import { ask, confirm, field, fields, input } from '../ui/dialog.js';
 import { choice, differences, KINDS, settingsEditor } from '../ui/settings.js';
 
 /** @typedef {import('../ui/settings.js').Setting} Setting */
+/** @typedef {import('../ui/dialog.js').Plan} Plan */
 
 /** @type {Record<string, string>} */
 export const RETENTIONS = { limits: 'Limits', workqueue: 'Work queue', interest: 'Interest' };
@@ -30,25 +32,44 @@ export const STREAM_SETTINGS = [
     ...STORAGE_SETTINGS,
 ];
 
-const LIMITS = ['max_age', 'max_bytes', 'max_msgs', 'max_msgs_per_subject'];
-const RISKY = ['retention', 'sources', 'mirror', 'sealed', 'deny_delete', 'deny_purge'];
-
-/** @type {(change: ReturnType<typeof differences>[0]) => boolean} whether it can remove messages, or cannot be undone */
-const isDestructive = ({ key, before, after }) => RISKY.includes(key) || key.startsWith('midge.tier.') ||
-    (LIMITS.includes(key) && after > 0 && !(before > 0 && before <= after)) || (key === 'num_replicas' && !(after >= before));
+/**
+ * Judges the changes of one dialog. The facts about origins arrive later than the typing, so `confirmed` gets them before the
+ * change is sent, and stops it if they add to what the user has seen.
+ * @type {(js: Context['js'], info?: StreamInfo) => (config: Config) => Pick<Plan, 'destroys'> & { confirmed(): Promise<void> }}
+ */
+function judge(js, info) {
+    /** @type {import('../nats/risks.js').Origins} */
+    const origins = new Map();
+    return (config) => {
+        const seen = streamRisks(info, config, origins);
+        const warning = seen.length > 0 && `${HEADLINES[seen[0].kind]} ${seen.map(({ text }) => text).join(' ')}`;
+        return {
+            destroys: warning ? { name: config.name, warning } : undefined,
+            async confirmed() {
+                await loadOrigins(js, info, config, origins);
+                if (streamRisks(info, config, origins).length > seen.length)
+                    throw new Error('Nothing was changed yet, because of what the origins hold. Read the warning, and confirm it.');
+            },
+        };
+    };
+}
 
 /** @param {Context} context */
 export function createStream({ js }) {
     const name = input('name', '', 'ORDERS');
     const editor = settingsEditor(STREAM_SETTINGS, { retention: 'limits', discard: 'old', storage: 'file' }, { first: field('Name', name) });
+    const risksOf = judge(js);
     ask('New stream', {
         verb: 'Create', body: editor.element,
         plan() {
             const stream = token(name.value.trim()), { config, options, input: json } = editor.read({ name: stream });
+            const { destroys, confirmed } = risksOf(config);
             return {
-                command: js.command('stream add', [stream], options, json),
+                destroys,
+                command: js.command('stream add', [stream], { ...options, force: destroys !== undefined }, json),
                 async run() {
-                    await js.call(`STREAM.CREATE.${stream}`, config);
+                    await confirmed();
+                    await js.call(`STREAM.CREATE.${stream}`, withSafeguards({}, config));
                     go(address('stream', { stream }));
                     return `Stream ${stream} was created`;
                 },
@@ -58,8 +79,9 @@ export function createStream({ js }) {
 }
 
 /** @type {(context: Context, info: StreamInfo) => void} */
-export function editStream({ js }, { config: before }) {
-    const stream = before.name, editor = settingsEditor(STREAM_SETTINGS, before, { existing: true });
+export function editStream({ js }, info) {
+    const before = info.config, stream = before.name, editor = settingsEditor(STREAM_SETTINGS, before, { existing: true });
+    const risksOf = judge(js, info);
     ask(`Edit ${stream}`, {
         verb: 'Save', body: editor.element,
         plan() {
@@ -69,15 +91,16 @@ export function editStream({ js }, { config: before }) {
             // The server refuses a duplicate window above the maximum age. The command lowers it in the same way.
             if (json === undefined && !('dupe-window' in options) && config.max_age > 0 && config.duplicate_window > config.max_age)
                 config.duplicate_window = config.max_age;
-            const destructive = changes.some(isDestructive);
+            const { destroys, confirmed } = risksOf(config), pinned = withSafeguards(before, config);
             return {
-                preview: editor.preview(differences(before, config)),
-                destroys: destructive ? { name: stream, warning: 'This change can remove messages, or cannot be undone.' } : undefined,
-                command: js.command('stream edit', [stream], { ...options, force: destructive }, json),
+                preview: editor.preview(differences(before, pinned)),
+                destroys,
+                command: js.command('stream edit', [stream], { ...options, force: destroys !== undefined }, json),
                 async run() {
                     if (differences(before, (await js.streamInfo(stream)).config).length > 0)
                         throw new Error('Another client has changed this stream meanwhile. Cancel, and edit it again.');
-                    await js.call(`STREAM.UPDATE.${stream}`, config);
+                    await confirmed();
+                    await js.call(`STREAM.UPDATE.${stream}`, pinned);
                     return `Stream ${stream} was updated`;
                 },
             };

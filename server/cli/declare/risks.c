@@ -1,0 +1,350 @@
+#include "server/cli/declare/risks.h"
+
+#include "interest/transform.h"
+#include "server/cli/api.h"
+#include "server/cli/arguments.h"
+#include "server/cli/declare/subjects.h"
+#include "server/cli/output.h"
+#include "server/cli/question.h"
+
+#include <midge/subject.h>
+#include <stdarg.h>
+
+enum { EFFECT_MAX = 512, PROBES_MAX = 16 };
+
+__attribute__((format(printf, 3, 4))) static void add(struct risks *r, enum risk_kind kind, const char *fmt,
+                                                      ...)
+{
+    static const char *const names[] = {"removes", "moves", "seals", "repeats", "final"};
+    static const char *const headlines[] = {"may remove messages", "takes messages out of a queue",
+                                            "seals it for good", "may copy messages again",
+                                            "cannot be undone"};
+    char text[EFFECT_MAX];
+    va_list args;
+    va_start(args, fmt);
+    vsnprintf(text, sizeof text, fmt, args);
+    va_end(args);
+    r->kinds |= 1U << kind;
+    r->headline = headlines[__builtin_ctz(r->kinds)];
+    json_list_add(&r->effects, cli_format("{\"kind\":\"%s\",\"text\":%.*s}", names[kind],
+                                          CLI_S(json_of_text(slice_str(text)))));
+}
+
+static bool is_lowered(const struct config_changes *c, const char *limit)
+{
+    int64_t was = json_get_int(c->before, limit), is = json_get_int(c->after, limit);
+    return is > 0 && (was <= 0 || is < was);
+}
+
+static bool is_turned_on(const struct config_changes *c, const char *field)
+{
+    return json_get_bool(c->after, field) && !json_get_bool(c->before, field);
+}
+
+static bool has_word(slice json, const char *path, const char *word)
+{
+    return slice_eq_str(json_get_text(json, path), word);
+}
+
+/* ---- limits ---- */
+
+static void judge_limits(struct risks *r, const struct config_changes *c, slice info)
+{
+    long long messages = json_get_int(info, "state.messages"), bytes = json_get_int(info, "state.bytes"),
+              most = json_get_int(c->after, "max_msgs"), most_bytes = json_get_int(c->after, "max_bytes"),
+              each = json_get_int(c->after, "max_msgs_per_subject"),
+              subjects = json_get_int(info, "state.num_subjects");
+    int64_t age = json_get_int(c->after, "max_age"), first = json_get_time(info, "state.first_ts"),
+            now = json_get_time(info, "ts");
+    if (is_lowered(c, "max_msgs"))
+        add(r, RISK_REMOVES,
+            "max_msgs removes %lld of its %lld messages now, and it never keeps more than %lld",
+            messages > most ? messages - most : 0, messages, most);
+    if (is_lowered(c, "max_bytes"))
+        add(r, RISK_REMOVES, "max_bytes removes %.*s of its %.*s now, and it never keeps more than %.*s",
+            CLI_S(output_size(bytes > most_bytes ? bytes - most_bytes : 0)), CLI_S(output_size(bytes)),
+            CLI_S(output_size(most_bytes)));
+    if (is_lowered(c, "max_age"))
+        add(r, RISK_REMOVES, "max_age removes each message at the age of %.*s; it has %lld messages%s",
+            CLI_S(output_duration(age)), messages,
+            messages > 0 && now > first
+                ? cli_str(cli_format(", and the oldest is %.*s old",
+                                     CLI_S(output_duration((now - first) / CLI_SECOND * CLI_SECOND))))
+                : "");
+    if (is_lowered(c, "max_msgs_per_subject"))
+        add(r, RISK_REMOVES,
+            "max_msgs_per_subject keeps only the last %lld of each subject, and removes at least %lld of its "
+            "%lld messages now",
+            each, subjects > 0 && each <= messages / subjects ? messages - each * subjects : 0, messages);
+    if (has_word(c->after, "retention", "interest") && !has_word(c->before, "retention", "interest"))
+        add(r, RISK_REMOVES,
+            "interest retention removes those of its %lld messages that no consumer still needs", messages);
+    if (json_get_int(c->after, "first_seq") > json_get_int(c->before, "first_seq"))
+        add(r, RISK_REMOVES, "the Go server removes the messages before a raised first_seq");
+    if ((has_word(c->before, "discard", "new") && !has_word(c->after, "discard", "new") &&
+         (most > 0 || most_bytes > 0)) ||
+        (json_get_bool(c->before, "discard_new_per_subject") &&
+         !json_get_bool(c->after, "discard_new_per_subject") && each > 0))
+        add(r, RISK_REMOVES,
+            "at a limit it removes the oldest messages instead of refusing new ones; it has %lld messages",
+            messages);
+}
+
+static void judge_final_settings(struct risks *r, const struct config_changes *c)
+{
+    static const char *const switches[] = {"deny_delete", "deny_purge", "allow_msg_ttl",
+                                           "allow_msg_schedules"};
+    long long copies = json_get_int(c->before, "num_replicas"), left = json_get_int(c->after, "num_replicas");
+    if (is_turned_on(c, "sealed"))
+        add(r, RISK_SEALS, "a sealed stream never takes or removes a message again");
+    for (size_t i = is_turned_on(c, "sealed") ? 2 : 0; i < sizeof switches / sizeof switches[0]; i++) {
+        if (is_turned_on(c, switches[i]))
+            add(r, RISK_FINAL, "%s cannot be turned off again", switches[i]);
+    }
+    if (json_get_int(c->after, "first_seq") < json_get_int(c->before, "first_seq"))
+        add(r, RISK_FINAL, "first_seq cannot be raised again");
+    left = left > 0 ? left : 1;
+    if (left < copies)
+        add(r, RISK_FINAL, "%lld of its %lld replicas are deleted", copies - left, copies);
+}
+
+/* ---- mirrors and sources ---- */
+
+/* Returns the mirror or the sources of a configuration or an info, as an array. */
+static slice origins_of(slice json)
+{
+    return json_get(json, "mirror").len > 0 ? json_push(SLICE_EMPTY, json_get(json, "mirror"))
+                                            : json_get(json, "sources");
+}
+
+static slice origin_key(slice source)
+{
+    return cli_format("%.*s %.*s", CLI_S(json_get_text(source, "name")),
+                      CLI_S(json_get_text(source, "external.api")));
+}
+
+/* Returns the filters of a source, or with `stored` the subjects under which their messages are stored. */
+static slice patterns_of(slice source, bool stored)
+{
+    struct json_list all = json_list_new();
+    for (struct json_walk w = json_walk_of(json_get(source, "subject_transforms")); json_next(&w);) {
+        struct codec_out pattern = cli_buffer();
+        slice from = json_get_text(w.value, "src"), to = json_get_text(w.value, "dest");
+        transform_pattern(stored && to.len > 0 ? to : from.len > 0 ? from : SLICE_LIT(">"), &pattern);
+        json_list_add(&all, json_of_text(codec_out_slice(&pattern)));
+    }
+    return all.count > 0 ? json_list_end(&all) : subjects_filters_of(source);
+}
+
+/* A server takes a source for a new one if any of these differ. */
+static slice source_key(slice source)
+{
+    return cli_format("%.*s %.*s %.*s %.*s", CLI_S(origin_key(source)),
+                      CLI_S(json_get_list(patterns_of(source, false), "")),
+                      CLI_S(json_get(source, "subject_transforms")),
+                      CLI_S(json_get_text(source, "consumer.name")));
+}
+
+static struct json_index index_of(slice sources, slice (*key_of)(slice))
+{
+    struct json_list all = json_list_new();
+    for (struct json_walk w = json_walk_of(sources); json_next(&w);)
+        json_list_put(&all, key_of(w.value), w.value);
+    return json_index_of(json_list_end_object(&all));
+}
+
+/* Returns an empty slice if the origin does not reply, or the user may not ask. */
+static slice ask_origin(slice source, const char *verb)
+{
+    slice api = json_get_text(source, "external.api"),
+          suffix = cli_format("%s.%.*s", verb, CLI_S(json_get_text(source, "name")));
+    slice subject = api.len > 0 ? cli_format("%.*s.%.*s", CLI_S(api), CLI_S(suffix)) : api_subject(suffix);
+    return codec_subject_is_destination(subject) ? api_optional(subject, SLICE_EMPTY) : SLICE_EMPTY;
+}
+
+static bool is_queue(slice origin)
+{
+    return has_word(origin, "config.retention", "workqueue") ||
+           has_word(origin, "config.retention", "interest");
+}
+
+/* Returns how many messages of a queue no consumer waits for. */
+static long long count_unclaimed(slice source, slice origin)
+{
+    int64_t left = json_get_int(origin, "state.messages");
+    slice consumers = left > 0 ? json_get(ask_origin(source, "CONSUMER.LIST"), "consumers") : SLICE_EMPTY;
+    for (struct json_walk w = json_walk_of(consumers); left > 0 && json_next(&w);) {
+        int64_t claimed =
+            api_sum(json_get_int(w.value, "num_pending"), json_get_int(w.value, "num_ack_pending"));
+        left -= claimed > 0 ? claimed : 0;
+    }
+    return left > 0 ? left : 0;
+}
+
+/* Returns whether the stream may hold messages that the source will deliver. */
+static bool holds_copies(slice info, slice source, slice origin)
+{
+    slice patterns = patterns_of(source, true), subjects = json_get(origin, "config.subjects");
+    if (slice_eq_str(patterns, "[\">\"]") && json_item_count(subjects) > 0 &&
+        json_get(origin, "config.sources").len == 0 && json_get(origin, "config.subject_transform").len == 0)
+        patterns = subjects;
+    if (json_item_count(patterns) > PROBES_MAX || json_get(info, "config.subject_transform").len > 0)
+        return true;
+    for (struct json_walk w = json_walk_of(patterns); json_next(&w);) {
+        slice reply = api_optional(
+            api_subject(cli_format("STREAM.MSG.GET.%.*s", CLI_S(json_get_text(info, "config.name")))),
+            json_set(SLICE_LIT("{}"), "last_by_subj", w.value));
+        if (api_error(reply) != API_NO_MESSAGE)
+            return true;
+    }
+    return false;
+}
+
+/* Returns whether the stream removes messages when it has this many. */
+static bool overflows(slice config, int64_t messages, int64_t bytes)
+{
+    int64_t most = json_get_int(config, "max_msgs"), most_bytes = json_get_int(config, "max_bytes");
+    return !has_word(config, "discard", "new") &&
+           ((most > 0 && messages > most) || (most_bytes > 0 && bytes > most_bytes));
+}
+
+static bool trims_subjects(slice config)
+{
+    return json_get_int(config, "max_msgs_per_subject") > 0 &&
+           !json_get_bool(config, "discard_new_per_subject");
+}
+
+/* The messages and bytes of a stream after its new sources have caught up. */
+struct load {
+    int64_t messages, bytes;
+};
+
+static void judge_new_source(struct risks *r, const struct config_changes *c, slice info, slice source,
+                             bool replaces, struct load *load)
+{
+    slice origin = ask_origin(source, "STREAM.INFO"), name = json_get_text(source, "name");
+    bool known = origin.len > 0 && api_error(origin) == 0;
+    long long held = json_get_int(info, "state.messages"), offered = json_get_int(origin, "state.messages");
+    if (known ? offered == 0 : !replaces || api_error(origin) == API_STREAM_NOT_FOUND)
+        return;
+    slice amount = known ? cli_format("up to %lld messages", offered) : SLICE_LIT("the messages");
+    *load = known ? (struct load){api_sum(load->messages, offered),
+                                  api_sum(load->bytes, json_get_int(origin, "state.bytes"))}
+                  : (struct load){INT64_MAX, INT64_MAX};
+    bool full = overflows(c->after, load->messages, load->bytes);
+    long long unclaimed = is_queue(origin) ? count_unclaimed(source, origin) : 0;
+    bool drops = full || trims_subjects(c->after) || json_get_int(c->after, "max_age") > 0 ||
+                 has_word(c->after, "retention", "interest");
+    if (unclaimed > 0)
+        add(r, drops ? RISK_REMOVES : RISK_MOVES,
+            "it takes up to %lld messages out of %.*s, where no consumer waits for them%s", unclaimed,
+            CLI_S(name), drops ? ", and may not keep them all" : "");
+    /* A stream that removes what it has copied gives it to its consumers again. */
+    bool again = held > 0 ? holds_copies(info, source, origin) : false;
+    again = again || (replaces && json_get_int(info, "state.last_seq") > held);
+    if (again)
+        add(r, RISK_REPEATS, "it may copy %.*s of %.*s a second time", CLI_S(amount), CLI_S(name));
+    if (held > 0 && (full || (again && trims_subjects(c->after))))
+        add(r, RISK_REMOVES, "%.*s of %.*s may push some of its %lld messages out at its limits",
+            CLI_S(amount), CLI_S(name), held);
+}
+
+/* `state` is the source's entry in the info. The origin may remove what no source copies any more. A mirror's
+ * promotion and a seal lose nothing that an origin with limits would not remove anyway. */
+static void judge_ended_source(struct risks *r, slice state, bool is_dropped)
+{
+    long long lag = json_get_int(state, "lag");
+    bool fails = json_get(state, "error").len > 0;
+    if ((lag > 0 || fails) && (is_dropped || is_queue(ask_origin(state, "STREAM.INFO"))))
+        add(r, RISK_REMOVES, "it has not copied %s%lld messages of %.*s, which that stream may remove",
+            fails ? "at least " : "", lag, CLI_S(json_get_text(state, "name")));
+}
+
+static void judge_origins(struct risks *r, const struct config_changes *c, slice info)
+{
+    slice before = info.len > 0 ? origins_of(c->before) : SLICE_EMPTY, after = origins_of(c->after);
+    const struct json_index had = index_of(before, source_key), had_origin = index_of(before, origin_key),
+                            has = index_of(after, source_key), has_origin = index_of(after, origin_key);
+    struct json_list ended = json_list_new();
+    struct load load = {json_get_int(info, "state.messages"), json_get_int(info, "state.bytes")};
+    bool was_mirror = json_get(info, "config.mirror").len > 0;
+    for (struct json_walk w = json_walk_of(after); json_next(&w) && !json_get_bool(c->after, "sealed");) {
+        if (json_index_get(&had, source_key(w.value)).len == 0 ||
+            (was_mirror && json_get(c->after, "mirror").len == 0))
+            judge_new_source(r, c, info, w.value, json_index_get(&had_origin, origin_key(w.value)).len > 0,
+                             &load);
+    }
+    for (struct json_walk w = json_walk_of(before); json_next(&w);) {
+        if (json_index_get(&has, source_key(w.value)).len == 0 || is_turned_on(c, "sealed"))
+            json_list_add(&ended, w.value);
+    }
+    const struct json_index ends = index_of(json_list_end(&ended), origin_key);
+    for (struct json_walk w = json_walk_of(origins_of(info)); json_next(&w);) {
+        if (json_index_get(&ends, origin_key(w.value)).len > 0)
+            judge_ended_source(r, w.value,
+                               !was_mirror && json_index_get(&has_origin, origin_key(w.value)).len == 0);
+    }
+    if (was_mirror && json_get(c->after, "mirror").len == 0)
+        add(r, RISK_FINAL, "it can never be a mirror of %.*s again, and lags by %lld messages",
+            CLI_S(json_get_text(info, "config.mirror.name")), (long long)json_get_int(info, "mirror.lag"));
+}
+
+struct risks risks_of_stream(const struct config_changes *c, slice info)
+{
+    struct risks r = {.effects = json_list_new()};
+    if (info.len > 0 && c->count == 0)
+        return r;
+    if (info.len > 0)
+        judge_limits(&r, c, info);
+    judge_origins(&r, c, info);
+    if (info.len > 0)
+        judge_final_settings(&r, c);
+    return r;
+}
+
+/* ---- consumers ---- */
+
+bool risks_filter_narrows(const struct config_changes *c)
+{
+    return json_item_count(subjects_outside(subjects_filters_of(c->before), subjects_filters_of(c->after))) >
+           0;
+}
+
+struct risks risks_of_consumer(const struct config_changes *c, slice info, slice retention)
+{
+    struct risks r = {.effects = json_list_new()};
+    if (is_lowered(c, "inactive_threshold")) {
+        add(&r, RISK_REMOVES, "the server deletes it with its position after %.*s without a client",
+            CLI_S(output_duration(json_get_int(c->after, "inactive_threshold"))));
+        r.headline = "lets the server delete it when it is idle";
+    }
+    if (slice_eq_str(retention, "interest") && risks_filter_narrows(c))
+        add(&r, RISK_REMOVES, "the stream removes up to %lld messages that only its old filter needs",
+            (long long)api_sum(json_get_int(info, "num_pending"), json_get_int(info, "num_ack_pending")));
+    return r;
+}
+
+/* ---- telling the user ---- */
+
+void risks_warn(const struct risks *r, slice title)
+{
+    for (struct json_walk w = json_walk_of(json_list_end(&r->effects)); json_next(&w);)
+        cli_note("warning: %.*s: %.*s", CLI_S(title), CLI_S(json_get_text(w.value, "text")));
+}
+
+bool risks_confirm(const struct risks *r, const char *verb, slice title, unsigned stops)
+{
+    if (r->kinds != 0 && !question_is_skipped() && !question_has_terminal() && (r->kinds & stops) != 0) {
+        struct codec_out all = cli_buffer();
+        for (struct json_walk w = json_walk_of(json_list_end(&r->effects)); json_next(&w);)
+            codec_out_put(
+                &all, cli_format("%s%.*s", all.len > 0 ? "; " : "", CLI_S(json_get_text(w.value, "text"))));
+        question_confirm("%s %.*s, which %s: %.*s", verb, CLI_S(title), r->headline,
+                         CLI_S(codec_out_slice(&all)));
+    }
+    risks_warn(r, title);
+    if (r->kinds == 0 || question_is_skipped() || !question_has_terminal())
+        return false;
+    question_confirm("%s %.*s, which %s", verb, CLI_S(title), r->headline);
+    return true;
+}

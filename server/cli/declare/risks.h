@@ -1,0 +1,43 @@
+/* risks.h: judges what a change of a stream or consumer can destroy. `apply`, `add` and `edit` all use it.
+ *
+ * The console has the same rules in server/console/page/nats/risks.js. Both are tested against
+ * tests/tools/risks.json, so change all three together. Results live in the current scope (cli.h). */
+#ifndef SERVER_CLI_DECLARE_RISKS_H
+#define SERVER_CLI_DECLARE_RISKS_H
+
+#include "server/cli/declare/config.h"
+#include "server/cli/json.h"
+
+/* The gravest comes first. Each makes a command ask on a terminal. */
+enum risk_kind {
+    RISK_REMOVES, /* Messages, or a consumer's position, can be gone afterwards. */
+    RISK_MOVES,   /* Messages leave their queue for a stream that keeps them. */
+    RISK_SEALS,
+    RISK_REPEATS, /* Messages can be copied a second time. */
+    RISK_FINAL,   /* No update takes the change back. */
+};
+
+/* The kinds for which a command without a terminal stops. The others get a warning there. */
+enum { RISKS_STOP = 1U << RISK_REMOVES | 1U << RISK_MOVES };
+
+struct risks {
+    unsigned kinds;           /* a bit for each enum risk_kind */
+    const char *headline;     /* of the gravest, such as "may remove messages"; NULL if there is none */
+    struct json_list effects; /* objects with a `kind`, and a `text` that says what will happen */
+};
+
+/* `info` is the stream's, or empty for a creation. For a source that changes, this requests the infos of its
+ * origin. An origin that does not reply is taken for a stream with limits and any number of messages. */
+struct risks risks_of_stream(const struct config_changes *, slice info);
+/* `info` is the consumer's, which must exist. `retention` is its stream's after the change. */
+struct risks risks_of_consumer(const struct config_changes *, slice info, slice retention);
+/* Returns whether a consumer loses a subject, so that its stream's retention matters. */
+bool risks_filter_narrows(const struct config_changes *);
+
+/* Prints a warning for each effect. `title` is a text such as "stream ORDERS". */
+void risks_warn(const struct risks *, slice title);
+/* Asks on a terminal. Without one it fails for the kinds in `stops`, and warns of the others. Returns whether
+ * the user was asked. `verb` is "change" or "create". */
+bool risks_confirm(const struct risks *, const char *verb, slice title, unsigned stops);
+
+#endif

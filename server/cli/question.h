@@ -1,0 +1,20 @@
+/* question.h: asks the user before a command destroys something.
+ *
+ * --force skips the question. On a terminal it does not if a variable overrides the context that the command
+ * line names (settings.h), because the command then acts somewhere else than the line says. */
+#ifndef SERVER_CLI_QUESTION_H
+#define SERVER_CLI_QUESTION_H
+
+#include <stdbool.h>
+
+/* Returns whether question_confirm would return at once. */
+bool question_is_skipped(void);
+/* Returns whether the standard input is a terminal. */
+bool question_has_terminal(void);
+/* Returns if the question is skipped or the user agrees. Otherwise, and without a terminal, it fails. The
+ * text continues "Really", and the question names the server and the account. */
+__attribute__((format(printf, 1, 2))) void question_confirm(const char *fmt, ...);
+/* The same for a change that involves no server. */
+__attribute__((format(printf, 1, 2))) void question_confirm_local(const char *fmt, ...);
+
+#endif

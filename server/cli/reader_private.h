@@ -1,0 +1,11 @@
+/* reader_private.h: the two ways in which reader.h reads a stream. */
+#ifndef SERVER_CLI_READER_PRIVATE_H
+#define SERVER_CLI_READER_PRIVATE_H
+
+#include "server/cli/reader.h"
+
+/* Reads by message gets for as long as a consumer could remove messages. Returns true if the reading is over.
+ * Otherwise a consumer takes over with the options, which then say where. */
+bool reader_run_by_gets(struct reader_options *);
+
+#endif

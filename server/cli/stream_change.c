@@ -1,0 +1,73 @@
+#include "server/cli/stream_change.h"
+
+#include "jetstream/config/errors.h"
+#include "server/cli/api.h"
+#include "server/cli/arguments.h"
+#include "server/cli/declare/mistakes.h"
+#include "server/cli/declare/risks.h"
+#include "server/cli/pin.h"
+#include "server/cli/question.h"
+
+static const struct config_kind streams = {.is_consumer = false};
+
+/* Scripts have always created streams that collect a queue's messages, so only a loss stops them. */
+static void confirm_creation(slice title, slice config)
+{
+    if (question_is_skipped() || json_get(config, "mirror").len + json_get(config, "sources").len == 0)
+        return;
+    const struct config_changes changes = config_compare(&streams, config, config);
+    const struct risks risks = risks_of_stream(&changes, SLICE_EMPTY);
+    if (risks.kinds == 0)
+        return;
+    slice existing = api_optional(
+        api_subject(cli_format("STREAM.INFO.%.*s", CLI_S(json_get_text(config, "name")))), SLICE_EMPTY);
+    if (json_get(existing, "config").len == 0) /* Otherwise the request changes nothing. */
+        risks_confirm(&risks, "create", title, 1U << RISK_REMOVES);
+}
+
+slice stream_create(slice title, slice config)
+{
+    slice pinned = pin_new_settings(SLICE_EMPTY, config),
+          suffix = cli_format("STREAM.CREATE.%.*s", CLI_S(json_get_text(config, "name")));
+    confirm_creation(title, pinned);
+    slice info = api_try(suffix, pinned);
+    /* A repeated command must match a stream that exists without a pin. */
+    if (api_error(info) == JS_ERR_STREAM_NAME_EXIST && !flag_given("pin") && !slice_eq(pinned, config))
+        info = api_try(suffix, config);
+    mistakes_of_stream(title, SLICE_EMPTY, json_get(api_check(info, title), "config"));
+    return info;
+}
+
+slice stream_update(slice title, slice info, slice after)
+{
+    slice before = json_get(info, "config");
+    const char *name = cli_str(json_get_text(before, "name"));
+    after = pin_new_settings(before, after);
+    if (json_get(after, "mirror").len > 0 &&
+        json_get(after, "mirror_direct").len == 0) /* It follows the origin. */
+        after = json_set(after, "mirror_direct", json_get(before, "mirror_direct"));
+    const struct config_changes changes = config_compare(&streams, before, after);
+    if (!config_note_changes(&changes))
+        return SLICE_EMPTY;
+    mistakes_of_stream(title, changes.before, changes.after);
+    if (flag_on("dry-run") || !question_is_skipped()) {
+        const struct risks risks = risks_of_stream(&changes, info);
+        if (flag_on("dry-run")) {
+            risks_warn(&risks, title);
+            return SLICE_EMPTY;
+        }
+        if (risks_confirm(&risks, "change", title, RISKS_STOP))
+            api_check_unchanged(name, NULL, before);
+    }
+    info = api_call(title, cli_format("STREAM.UPDATE.%s", name), after);
+    slice again = pin_repeat_removal(before, after, info);
+    return again.len > 0 ? api_call(title, cli_format("STREAM.UPDATE.%s", name), again) : info;
+}
+
+slice stream_fit_window(slice config, const char *flag)
+{
+    int64_t age = flag_number(flag, 0);
+    return age > 0 && age < json_get_int(config, "duplicate_window") && !flag_given("dupe-window")
+               ? json_set(config, "duplicate_window", json_of_int(age))
+               : config;
+}

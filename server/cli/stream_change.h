@@ -1,0 +1,19 @@
+/* stream_change.h: creates and updates a stream or a bucket's stream, after the checks that all commands
+ * share (declare/risks.h, declare/mistakes.h and pin.h).
+ *
+ * `title` is a text such as "stream ORDERS". Results live in the current scope, and a failure ends the
+ * process (cli.h). */
+#ifndef SERVER_CLI_STREAM_CHANGE_H
+#define SERVER_CLI_STREAM_CHANGE_H
+
+#include "server/cli/cli.h"
+
+/* Returns the stream's info. */
+slice stream_create(slice title, slice config);
+/* Shows the changes from the configuration in `info` to `after`, and makes them. Returns the new info, or an
+ * empty slice if there are none or --dry-run is given. */
+slice stream_update(slice title, slice info, slice after);
+/* Lowers the duplicate window to the max_age that the flag gives, because a server refuses a longer one. */
+slice stream_fit_window(slice config, const char *flag);
+
+#endif

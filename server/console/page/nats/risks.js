@@ -1,0 +1,193 @@
+// Judges what the creation or change of a stream can destroy, and adds the safeguards that the commands add.
+//
+// The commands have the same rules in server/cli/declare/risks.c and server/cli/pin.c. Both are tested against
+// tests/tools/risks.json, so change all three together.
+import { encode } from '../text/bytes.js';
+import { stringify } from '../text/json.js';
+import { plural, size, writeDuration } from '../text/units.js';
+import { ERRORS, hasCode } from './jetstream.js';
+
+/** The kinds of risk, the gravest first. */
+export const HEADLINES = {
+    removes: 'This change can remove messages.', moves: 'This change takes messages out of a queue.', seals: 'This seals the stream for good.',
+    repeats: 'This change can copy messages again.', final: 'This change cannot be undone.',
+};
+
+/** @typedef {{ kind: keyof typeof HEADLINES, text: string }} Risk */
+/**
+ * What the server has said about a source. `info` is missing if its origin has not replied.
+ * @typedef {{ info?: StreamInfo, absent?: boolean, unclaimed: number, copied: boolean }} Origin
+ * @typedef {Map<string, Origin>} Origins by the source's key
+ */
+
+const PROBES_MAX = 16;
+const ORIGIN_MS = 2000;
+const FINAL_SWITCHES = ['deny_delete', 'deny_purge', 'allow_msg_ttl', 'allow_msg_schedules'];
+const COMMAND_KEYS = /^midge\.(pin|accept_loss|mirror_resume|tier\.(recover|take_over|read_only|reclaim|skip))$/;
+
+/** @type {(value: unknown) => number} JSON from the user can have any type. */
+const number = (value) => (typeof value === 'number' || typeof value === 'bigint' ? Math.max(0, Number(value)) : 0);
+
+/** @type {(value: unknown) => Config[]} */
+const list = (value) => (Array.isArray(value) ? value.filter((item) => item instanceof Object) : []);
+
+/** @type {(holder?: { mirror?: object, sources?: unknown }) => Config[]} the mirror or the sources of a configuration or an info */
+const originsOf = (holder) => list(holder?.mirror ? [holder.mirror] : holder?.sources);
+
+/** @type {(source: Config) => string} */
+const originKey = (source) => `${source.name} ${source.external?.api ?? ''}`;
+
+/** @type {(source: Config) => string} A server takes a source for a new one if any of these differ. */
+const sourceKey = (source) => stringify([originKey(source), source.filter_subject || '>',
+    list(source.subject_transforms).map(({ src, dest }) => [src || '', dest || '']), source.consumer?.name ?? '']);
+
+/** @type {(info?: StreamInfo) => boolean} */
+const isQueue = (info) => ['workqueue', 'interest'].includes(info?.config.retention);
+
+/** @type {(info: StreamInfo | undefined, after: Config) => Config[]} */
+function newSources(info, after) {
+    const had = new Set(info?.config.mirror && !after.mirror ? [] : originsOf(info?.config).map(sourceKey));
+    return after.sealed ? [] : originsOf(after).filter((source) => !had.has(sourceKey(source)));
+}
+
+/** @type {(info: StreamInfo | undefined, after: Config) => Config[]} the infos of the sources that end before they have caught up */
+function endedSources(info, after) {
+    const has = new Set(after.sealed && !info?.config.sealed ? [] : originsOf(after).map(sourceKey));
+    const ended = new Set(originsOf(info?.config).filter((source) => !has.has(sourceKey(source))).map(originKey));
+    return originsOf(info).filter((state) => ended.has(originKey(state)) && (state.lag > 0 || state.error));
+}
+
+/** @type {(info: StreamInfo, after: Config) => Generator<Risk>} */
+function* limitRisks({ config: before, state, ts }, after) {
+    const lowered = (/** @type {string} */ key) => number(after[key]) > 0 && !(number(before[key]) > 0 && before[key] <= after[key]);
+    const [most, mostBytes, each] = [after.max_msgs, after.max_bytes, after.max_msgs_per_subject].map(number);
+    const all = plural(state.messages, 'message'), age = Math.floor((Date.parse(ts ?? '') - Date.parse(state.first_ts)) / 1000);
+    const texts = [
+        lowered('max_msgs') && `It removes ${Math.max(0, state.messages - most)} of its ${all} now, and never keeps more than ${most}.`,
+        lowered('max_bytes') && `It removes ${size(Math.max(0, state.bytes - mostBytes))} of its ${size(state.bytes)} now, and never keeps more than ${size(mostBytes)}.`,
+        lowered('max_age') && `It removes each message at the age of ${writeDuration(Math.ceil(number(after.max_age)))}. ` +
+            `It has ${all}${state.messages > 0 && age > 0 ? `, and the oldest is ${writeDuration(BigInt(age) * 1000_000_000n)} old` : ''}.`,
+        lowered('max_msgs_per_subject') && `It keeps only the last ${each} of each subject, and removes at least ` +
+            `${Math.max(0, state.messages - each * (state.num_subjects ?? state.messages))} of its ${all} now.`,
+        after.retention === 'interest' && before.retention !== 'interest' && `It removes those of its ${all} that no consumer still needs.`,
+        number(after.first_seq) > number(before.first_seq) && 'The Go server removes the messages before a raised first_seq.',
+        ((before.discard === 'new' && after.discard !== 'new' && !after.sealed && most + mostBytes > 0) ||
+            (before.discard_new_per_subject && !after.discard_new_per_subject && each > 0)) &&
+            `At a limit it removes the oldest messages instead of refusing new ones. It has ${all}.`];
+    for (const text of texts.filter(Boolean))
+        yield { kind: 'removes', text };
+}
+
+/** @type {(info: StreamInfo, after: Config) => Generator<Risk>} */
+function* finalRisks({ config: before, mirror }, after) {
+    const seals = after.sealed && !before.sealed, left = number(after.num_replicas) || 1;
+    if (seals)
+        yield { kind: 'seals', text: 'A sealed stream never takes or removes a message again.' };
+    for (const key of FINAL_SWITCHES.slice(seals ? 2 : 0).filter((key) => after[key] && !before[key]))
+        yield { kind: 'final', text: `${key} cannot be turned off again.` };
+    if (number(after.first_seq) < number(before.first_seq))
+        yield { kind: 'final', text: 'first_seq cannot be raised again.' };
+    if (left < before.num_replicas)
+        yield { kind: 'final', text: `${before.num_replicas - left} of its ${before.num_replicas} replicas are deleted.` };
+    if (before.mirror && !after.mirror)
+        yield { kind: 'final', text: `It can never be a mirror of ${before.mirror.name} again, and lags by ${plural(mirror?.lag ?? 0, 'message')}.` };
+}
+
+/** @type {(info: StreamInfo | undefined, after: Config, origins: Origins) => Generator<Risk>} */
+function* sourceRisks(info, after, origins) {
+    const held = info?.state.messages ?? 0, had = new Set(originsOf(info?.config).map(originKey)), has = new Set(originsOf(after).map(originKey));
+    const trims = number(after.max_msgs_per_subject) > 0 && !after.discard_new_per_subject;
+    let messages = held, bytes = info?.state.bytes ?? 0;
+    for (const source of newSources(info, after)) {
+        const origin = origins.get(sourceKey(source)), state = origin?.info?.state, replaces = had.has(originKey(source));
+        if (origin === undefined || (state ? state.messages === 0 : !replaces || origin.absent))
+            continue;
+        messages += state?.messages ?? Infinity;
+        bytes += state?.bytes ?? Infinity;
+        const amount = state ? `up to ${plural(state.messages, 'message')}` : 'the messages';
+        const full = after.discard !== 'new' && (messages > (number(after.max_msgs) || Infinity) || bytes > (number(after.max_bytes) || Infinity));
+        const drops = full || trims || number(after.max_age) > 0 || after.retention === 'interest';
+        const again = origin.copied || (replaces && number(info?.state.last_seq) > held);
+        if (origin.unclaimed > 0) {
+            yield { kind: drops ? 'removes' : 'moves', text: `It takes up to ${plural(origin.unclaimed, 'message')} out of ${source.name}, ` +
+                `where no consumer waits for them${drops ? ', and may not keep them all' : ''}.` };
+        }
+        if (again)
+            yield { kind: 'repeats', text: `It may copy ${amount} of ${source.name} a second time.` };
+        if (held > 0 && (full || (again && trims)))
+            yield { kind: 'removes', text: `At its limits, ${amount} of ${source.name} may push some of its ${plural(held, 'message')} out.` };
+    }
+    for (const state of endedSources(info, after)) {
+        if ((!info?.config.mirror && !has.has(originKey(state))) || isQueue(origins.get(originKey(state))?.info))
+            yield { kind: 'removes', text: `It has not copied ${state.error ? 'at least ' : ''}${plural(state.lag ?? 0, 'message')} of ${state.name}, which that stream may remove.` };
+    }
+}
+
+/**
+ * Returns the risks, the gravest first. Those that depend on an origin appear after loadOrigins.
+ * @param {StreamInfo | undefined} info undefined for a creation
+ * @param {Config} after
+ * @param {Origins} origins
+ * @returns {Risk[]}
+ */
+export function streamRisks(info, after, origins) {
+    const kinds = Object.keys(HEADLINES);
+    return [...(info ? limitRisks(info, after) : []), ...sourceRisks(info, after, origins), ...(info ? finalRisks(info, after) : [])]
+        .sort((a, b) => kinds.indexOf(a.kind) - kinds.indexOf(b.kind));
+}
+
+/**
+ * Returns whether the stream may hold messages that the source will deliver.
+ * @type {(js: Context['js'], info: StreamInfo, source: Config, origin?: StreamInfo) => Promise<boolean>}
+ */
+async function holdsCopies(js, info, source, origin) {
+    const transforms = list(source.subject_transforms), own = origin?.config;
+    let patterns = transforms.length > 0 ? transforms.map(({ src, dest }) => `${dest || src || '>'}`.replace(/\$\d+|\{\{.*?\}\}/g, '*')) : [source.filter_subject || '>'];
+    if (`${patterns}` === '>' && own?.subjects?.length > 0 && !own?.sources && !own?.subject_transform)
+        patterns = own?.subjects;
+    if (patterns.length > PROBES_MAX || info.config.subject_transform)
+        return true;
+    const found = await Promise.all(patterns.map((pattern) => js.message(info, { last_by_subj: pattern }).then(Boolean, () => true)));
+    return found.includes(true);
+}
+
+/**
+ * Asks the server about the origins that the change concerns. An origin may be unreachable or closed to this user.
+ * @param {Context['js']} js
+ * @param {StreamInfo | undefined} info
+ * @param {Config} after
+ * @param {Origins} origins gets the results
+ */
+export async function loadOrigins(js, info, after, origins) {
+    /** @type {(source: Config, verb: string) => Promise<any>} */
+    const ask = ({ name, external }, verb) =>
+        js.request(external?.api ? `${external.api}.${verb}.${name}` : js.subject(`${verb}.${name}`), encode(''), { timeout: ORIGIN_MS });
+    /** @type {(source: Config) => Promise<Origin>} */
+    const describe = (source) => ask(source, 'STREAM.INFO').then((reply) => ({ info: reply }), (error) => ({ absent: hasCode(error, ERRORS.noStream) }))
+        .then((known) => ({ ...known, unclaimed: 0, copied: false }));
+    for (const state of endedSources(info, after))
+        origins.set(originKey(state), await describe(state));
+    for (const source of newSources(info, after)) {
+        const origin = await describe(source);
+        if (origin.info && isQueue(origin.info)) {
+            const consumers = await ask(source, 'CONSUMER.LIST').then((reply) => list(reply.consumers), () => []);
+            origin.unclaimed = Math.max(0, consumers.reduce((left, c) => left - c.num_pending - c.num_ack_pending, origin.info.state.messages));
+        }
+        origin.copied = info !== undefined && info.state.messages > 0 && await holdsCopies(js, info, source, origin.info);
+        origins.set(sourceKey(source), origin);
+    }
+}
+
+/**
+ * Pins a new setting of midge's. With `expires`, a new dead-letter subject also gets the jobs that would expire.
+ * @type {(before: Config, after: Config, expires?: boolean) => Config}
+ */
+export function withSafeguards(before, after, expires = false) {
+    const metadata = { ...after.metadata };
+    if (!Object.keys(metadata).some((key) => key.startsWith('midge.') && !COMMAND_KEYS.test(key) && metadata[key] !== before.metadata?.[key]))
+        return after;
+    metadata['midge.pin'] ??= 'true';
+    if (expires && metadata['midge.dead_letter'] && !before.metadata?.['midge.dead_letter'])
+        metadata['midge.expire_after'] ??= 'auto';
+    return { ...after, metadata };
+}

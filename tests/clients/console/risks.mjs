@@ -1,0 +1,71 @@
+// risks.mjs: the console, `midge apply` and `midge stream add` or `edit` judge the examples of tests/tools/risks.json alike.
+//
+// An example runs its `setup` commands, and waits until stream S has `messages` and, with `lags`, an origin that is ahead.
+// Then S gets the fields of `change`, or is created with them. Each judge must find the `kinds` of risk, and a text with `says`.
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { JetStream, mapSome } from '../../../server/console/page/nats/jetstream.js';
+import { loadOrigins, streamRisks, withSafeguards } from '../../../server/console/page/nats/risks.js';
+import { Peer, runAll } from '../peer.mjs';
+
+const EXAMPLES = JSON.parse(readFileSync(new URL('../../tools/risks.json', import.meta.url)));
+const USAGE = 2;
+
+async function judgeExample({ name, setup, messages, lags, change, kinds, says = '' }, js, midge) {
+    for (const stream of await js.streamNames())
+        await js.call(`STREAM.DELETE.${stream}`);
+    for (const line of setup)
+        assert.equal(midge(line.split(' ')).status, 0, line);
+    const infoOf = () => js.streamInfo('S').catch(() => undefined);
+    let info = await infoOf();
+    for (; messages && (info.state.messages !== messages || (info.mirror ?? info.sources[0]).lag > 0 !== Boolean(lags)); info = await infoOf())
+        await sleep(20);
+    const after = Object.fromEntries(Object.entries({ name: 'S', ...info?.config, ...change }).filter(([, value]) => value !== null));
+    const check = (judge, risks) => {
+        assert.deepEqual([...new Set(risks.map(({ kind }) => kind))].sort(), kinds, `${name}: ${judge}`);
+        assert(risks.map(({ text }) => text).join().includes(says), `${name}: ${judge} says ${JSON.stringify(risks)}`);
+    };
+
+    const origins = new Map();
+    await loadOrigins(js, info, after, origins);
+    check('the console', streamRisks(info, after, origins));
+    const file = JSON.stringify({ streams: { S: change } }, (_, value) => value ?? {});
+    const { effects = [] } = JSON.parse(midge(['apply', '-', '--dry-run', '--json'], file).stdout);
+    check('apply', effects);
+    if (kinds.some((kind) => ['removes', 'moves', 'seals'].includes(kind)))
+        assert.equal(midge(['apply', '-'], file).status, USAGE, name);
+    const { status, stderr } = midge(['stream', info ? 'edit' : 'add', 'S', '--config', '-'], JSON.stringify(after));
+    assert.equal(status, kinds.includes('removes') || (kinds.includes('moves') && info) ? USAGE : 0, `${name}: ${stderr}`);
+    assert(effects.every(({ text }) => stderr.includes(text)) && /warning|--force/.test(stderr) === kinds.length > 0, `${name}: ${stderr}`);
+}
+
+await runAll({
+    async 'the console and the commands judge the examples alike'() {
+        const peer = await Peer.start('', undefined, ['-js']), nc = await peer.connect();
+        const js = new JetStream({ info: nc.info, request: (subject, data) => nc.request(subject, data, { timeout: 60000 }) }, {});
+        const midge = (args, input = '') =>
+            spawnSync(process.env.MIDGE, [...args, '--no-context', '--timeout', '60s', '-s', `127.0.0.1:${peer.port}`], { input, encoding: 'utf8' });
+        for (const example of EXAMPLES)
+            await judgeExample(example, js, midge);
+        await js.call('STREAM.CREATE.DEAD', { name: 'DEAD', subjects: ['dead'] });
+        const metadata = { 'midge.dead_letter': 'dead' };
+        const { stdout } = midge(['consumer', 'add', 'S', 'C', '--config', '-', '--json'], JSON.stringify({ ack_policy: 'explicit', metadata }));
+        assert.deepEqual(Object.fromEntries(Object.entries(JSON.parse(stdout).config.metadata).filter(([key]) => key.startsWith('midge.'))),
+            withSafeguards({}, { metadata }, true).metadata);
+        await nc.close();
+        return peer;
+    },
+
+    async 'an upload begins no chunk after a failure, and waits for those in flight'() {
+        let begun = 0, ended = 0;
+        await assert.rejects(mapSome(Array.from({ length: 1000 }, (_, i) => i), async (i) => {
+            begun++;
+            await (i === 3 ? undefined : sleep(1));
+            ended++;
+            assert.notEqual(i, 3);
+        }));
+        assert.deepEqual([begun, ended], [32, 32]);
+    },
+});

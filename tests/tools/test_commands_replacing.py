@@ -1,0 +1,186 @@
+#!/usr/bin/env python3
+"""test_commands_replacing.py BUILD: what a command replaces is kept until its successor works."""
+import contextlib
+import itertools
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import threading
+
+sys.dont_write_bytecode = True
+from test_commands import MIDGE, REFUSED, main  # noqa: E402
+from test_commands_risks import attempt  # noqa: E402
+
+JETSTREAM = "jetstream { store_dir: js }"
+DENYING = """jetstream { store_dir: %s }
+no_auth_user: u
+accounts { T { jetstream: on, users: [{user: u, password: p,
+                                      permissions { publish { deny: "$JS.API.STREAM.%s" } }}] } }"""
+
+
+def fill(p, name, text, count=2):
+    attempt(p, "stream", "rm", name, "-f")
+    p.run("stream", "add", name)
+    p.run("pub", "-Jq", name, text, "--count", count)
+
+
+def payloads(p, name):
+    return attempt(p, "stream", "view", name, "--raw").stdout.split()
+
+
+def interrupted(p, port, step, number, *args):
+    """Runs a command through a proxy, and signals it after its `step`th request has reached the server. Returns
+    whether the command got that far."""
+    def forward(source, sink, count):
+        with contextlib.suppress(OSError):
+            while data := source.recv(1 << 16):
+                sink.sendall(data)
+                if count is not None and b"PUB " in data and next(count) == step:
+                    command.send_signal(number)
+                    reached.set()
+            sink.shutdown(socket.SHUT_WR)
+
+    def accept():
+        with contextlib.suppress(OSError):
+            while True:
+                client, server = listener.accept()[0], socket.create_connection(("127.0.0.1", port))
+                p.holders += client, server
+                started.wait()
+                for ends in (client, server, requests), (server, client, None):
+                    threading.Thread(target=forward, args=ends, daemon=True).start()
+
+    requests, started, reached = itertools.count(), threading.Event(), threading.Event()
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        threading.Thread(target=accept, daemon=True).start()
+        command = p.start(*args, "-s", f"127.0.0.1:{listener.getsockname()[1]}", ready=False)
+        started.set()
+        command.communicate()
+        listener.shutdown(socket.SHUT_RDWR)
+    return reached.is_set()
+
+
+def test_a_restore_is_interrupted_at_each_request(p):
+    """A kill leaves each old stream on the server or in the saved copy. The backup has the new one."""
+    if p.program != MIDGE:
+        return
+    p.serve(JETSTREAM)
+    fill(p, "S", "new")
+    p.run("account", "backup", "b")
+    outcomes = set()
+    for step in itertools.count():
+        server, port = p.serve(f"jetstream {{ store_dir: js{step} }}")  # An interrupted restore holds its name.
+        fill(p, "S", "old")
+        reached = interrupted(p, port, step, signal.SIGKILL, "account", "restore", "b", "--replace", "-f")
+        found, saved = payloads(p, "S"), list(p.dir.glob("midge-replaced-*"))
+        outcomes.add(" ".join(found))
+        if found not in (["old"] * 2, ["new"] * 2):
+            p.serve(f"jetstream {{ store_dir: back{step} }}")
+            p.run("account", "restore", *saved)
+            assert found == [] and payloads(p, "S") == ["old"] * 2, step
+        server.kill()
+        if not reached:
+            break
+        for directory in saved:
+            shutil.rmtree(directory)
+    assert outcomes == {"old old", "", "new new"} and found == ["new"] * 2 and not saved
+
+
+def test_an_object_is_interrupted_at_each_request(p):
+    port = p.serve(JETSTREAM)[1]
+    p.run("object", "add", "B")
+    (p.dir / "o").write_text("n" * 3000)
+    for number in signal.SIGKILL, signal.SIGINT:
+        for step in itertools.count():
+            p.run("object", "put", "B", "--name", "o", "-f", stdin=b"old")
+            reached = interrupted(p, port, step, number, "object", "put", "B", "o", "-f", "--chunk-size", "1KB")
+            assert p.run("object", "get", "B", "o", "-O", "-") in ("old", "n" * 3000)
+            if not reached:
+                break
+        assert step > 2
+
+
+def test_backups_are_interrupted_at_each_change_of_a_file(p):
+    if p.program != MIDGE or not shutil.which("strace"):
+        print("SKIP interrupted backups: they need midge and strace")
+        return
+    p.serve(JETSTREAM)
+    fill(p, "S", "old")
+    p.run("stream", "backup", "S", "stream")
+    p.run("account", "backup", "account")
+    fill(p, "S", "new", 1)
+    for (kind, *name), call in itertools.product((["stream", "S"], ["account"]), ("rename", "unlink", "link", "rmdir")):
+        calls = f"?{call},?{call}at,?{call}at2"
+        for step in itertools.count(1):
+            directory = f"{kind}-{call}-{step}"
+            shutil.copytree(p.dir / kind, p.dir / directory)
+            run = subprocess.run(["strace", "-o", "/dev/null", "-e", f"inject={calls}:signal=KILL:when={step}",
+                                  MIDGE + "-cli", kind, "backup", *name, directory, "-f"], cwd=p.dir,
+                                 env={**p.env, "ASAN_OPTIONS": "detect_leaks=0"}, capture_output=True)
+            assert "intact" in p.run(kind, "verify", directory), directory
+            p.run(kind, "backup", *name, directory, "-f")
+            assert any("with 2 messages" in attempt(p, "stream", "verify", kept).stdout
+                       for kept in p.dir.glob(f"{directory}.kept/*/S")), directory
+            assert run.returncode in (0, -signal.SIGKILL), run
+            if run.returncode == 0:
+                break
+
+
+def test_a_failed_restore_puts_the_old_streams_back(p):
+    p.serve(JETSTREAM)
+    p.run("stream", "add", "A")
+    p.run("pub", "-J", "A", stdin=b"x" * 5000)
+    fill(p, "B", "new")
+    p.run("account", "backup", "b")
+    p.serve("max_payload: 4096\njetstream { store_dir: small }", "small")
+    for name in "AB":
+        fill(p, name, "old")
+        p.run("consumer", "add", name, "C")
+    p.run("consumer", "next", "A", "C")
+    assert "no writable" in p.run("account", "restore", "b", "--replace", "-f", "--keep-in", "x", code=REFUSED)
+    run = attempt(p, "account", "restore", "b", "--replace", "-f")
+    assert run.returncode == REFUSED and "as they were" in run.stdout, run
+    assert payloads(p, "A") == payloads(p, "B") == ["old"] * 2 and not list(p.dir.glob("midge-replaced-*"))
+    assert p.json("consumer", "info", "A", "C")["num_pending"] == 1
+
+
+def test_nothing_is_deleted_that_cannot_be_saved(p):
+    p.serve(JETSTREAM)
+    fill(p, "A", "new")
+    p.run("account", "backup", "b")
+    p.serve(DENYING % ("other", "SNAPSHOT.A"))
+    fill(p, "A", "old")
+    assert "--no-keep" in p.run("account", "restore", "b", "--replace", "-f", code=REFUSED)
+    assert payloads(p, "A") == ["old"] * 2 and not list(p.dir.glob("midge-replaced-*"))
+    p.run("account", "restore", "b", "--replace", "-f", "--no-keep")
+    assert payloads(p, "A") == ["new"] * 2
+
+
+def test_a_backup_keeps_what_it_does_not_continue(p):
+    p.serve(JETSTREAM)
+    fill(p, "S", "m")
+    for change, lacks in ((lambda: None, None), (lambda: p.run("pub", "-J", "S", "m"), None),
+                          (lambda: fill(p, "S", "m", 9), "3 messages that stream S had"),
+                          (lambda: p.run("consumer", "add", "S", "C"), None),
+                          (lambda: p.run("consumer", "rm", "S", "C", "-f"), "consumer C of stream S"),
+                          (lambda: p.run("stream", "purge", "S", "--keep", 1, "-f"), None),
+                          (lambda: p.run("stream", "purge", "S", "-f"), "all 1 messages"), (lambda: None, None)):
+        change()
+        for command in ["account", "backup", "account"], ["stream", "backup", "S", "stream"]:
+            run = attempt(p, *command, "-f")
+            assert run.returncode == 0 and (lacks in run.stderr if lacks else run.stderr == ""), (lacks, run)
+            if lacks:
+                p.run("stream", "verify", run.stderr.split()[-1])
+
+
+def test_an_object_stays_whole_without_the_right_to_purge(p):
+    p.serve(DENYING % ("js", "PURGE.*"))
+    p.run("object", "add", "B")
+    p.run("object", "put", "B", "--name", "o", stdin=b"data")
+    p.run("object", "del", "B", "o", "-f", code=REFUSED)
+    assert p.run("object", "get", "B", "o", "-O", "-") == "data"
+
+
+if __name__ == "__main__":
+    sys.exit(main(globals()))

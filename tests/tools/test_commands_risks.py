@@ -1,0 +1,236 @@
+#!/usr/bin/env python3
+"""test_commands_risks.py BUILD: what apply, add and edit say before a change.
+
+With --all it tries 40 seeds instead of 3. tests/clients/console/risks.mjs compares them with the console."""
+import base64
+import collections
+import json
+import os
+import pty
+import random
+import re
+import resource
+import subprocess
+import sys
+import time
+
+sys.dont_write_bytecode = True
+from test_commands import MIDGE, USAGE, Client, main  # noqa: E402
+
+JETSTREAM = "jetstream { store_dir: js }"
+DIFFERS = 6
+
+
+def attempt(p, *args, stdin="", answer=None, **options):
+    """Runs a command. With an `answer` its standard input is a terminal on which that is typed."""
+    options.update(cwd=p.dir, env=p.env, capture_output=True, text=True, timeout=120)
+    if answer is None:
+        return subprocess.run([MIDGE, *map(str, args)], input=stdin, **options)
+    master, terminal = pty.openpty()
+    os.write(master, answer.encode() + b"\n")
+    try:
+        return subprocess.run([MIDGE, *map(str, args)], stdin=terminal, **options)
+    finally:
+        os.close(master)
+        os.close(terminal)
+
+
+class World:
+    """Two origins and a stream T that copies them. Each payload is unique."""
+
+    def __init__(self, p, client, rng, prefix):
+        self.p, self.client, self.rng, self.count = p, client, rng, 0
+        self.origins, self.target = [prefix + "A", prefix + "B"], prefix + "T"
+        self.names = [*self.origins, self.target]
+        for name, retention in zip(self.names, ("limits", rng.choice(["limits", "workqueue", "interest"]), "limits")):
+            self.api(f"STREAM.CREATE.{name}", name=name, subjects=[f"{name}.*"], retention=retention,
+                     **rng.choice([{}, {"max_msgs": 14}, {"max_msgs": 14, "discard": "new"}]))
+            if retention == "interest" or rng.random() < 0.5:
+                p.run("consumer", "add", name, "C", "--filter", f"{name}.{rng.choice('ab*')}")
+
+    def api(self, subject, **body):
+        return json.loads(self.client.request("$JS.API." + subject, json.dumps(body).encode())[1])
+
+    def publish(self):
+        for name in self.names * 2:
+            self.count += 1
+            self.client.request(f"{name}.{self.rng.choice('ab')}", b"%d" % self.count)
+
+    def is_copying(self, info):
+        full = info["config"]["discard"] == "new" and info["state"]["messages"] >= info["config"]["max_msgs"] > 0
+        return not full and not info["config"].get("sealed") and \
+            any(s["active"] < 0 or s["lag"] > 0 for s in info.get("sources", []))
+
+    def contents(self):
+        """Waits until the sources rest. Returns the payloads of each stream."""
+        states, deadline = None, time.monotonic() + 3  # A source that waits for room keeps its lag.
+        while states != (states := [self.api(f"STREAM.INFO.{name}")["state"] for name in self.names]) or \
+                (self.is_copying(self.api(f"STREAM.INFO.{self.target}")) and time.monotonic() < deadline):
+            time.sleep(0.02)
+        found = {}
+        for name in self.names:
+            found[name], seq = collections.Counter(), 1
+            while m := self.api(f"STREAM.MSG.GET.{name}", seq=seq, next_by_subj=">").get("message"):
+                found[name][base64.b64decode(m["data"])] += 1
+                seq = m["seq"] + 1
+        return found
+
+    def draw_change(self, name):
+        rng = self.rng
+        if name == self.target and rng.random() < 0.6:
+            return {"sources": [{"name": o, **rng.choice([{}, *({"filter_subject": f"{o}.{s}"} for s in "ab")])}
+                                for o in self.origins if rng.random() < 0.7]}
+        key, values = rng.choice([
+            ("max_msgs", [-1, 3, 14, 100]), ("max_msgs", [-1, 100]), ("max_bytes", [-1, 300, 10**6]),
+            ("max_msgs_per_subject", [-1, 2, 50]), ("discard", ["old", "new"]), ("retention", ["limits", "interest"]),
+            ("description", ["a", "b"]), ("max_age", [0, 3600 * 10**9]), ("compression", ["s2", "none"]),
+            (rng.choice(["deny_purge", "deny_delete", "allow_msg_ttl", "allow_rollup_hdrs", "allow_direct"]), [True])])
+        return {key: rng.choice(values)}
+
+    def edit(self):
+        """Makes a random change. Returns the run, its change, and whether a setting cannot be changed back."""
+        rng, name = self.rng, self.rng.choice([*self.names, self.target])
+        before, change = self.api(f"STREAM.INFO.{name}")["config"], self.draw_change(name)
+        (self.p.dir / "edit.json").write_text(json.dumps({**before, **change}))
+        command = ["stream", "edit", name, "--config", "edit.json"]
+        if "error" not in self.api(f"CONSUMER.INFO.{name}.C") and rng.random() < 0.25:
+            subject = f"{name}.{rng.choice('ab*')}"
+            change = {"consumers": {"C": {"filter_subject": subject}}}
+            command = ["consumer", "edit", name, "C", "--filter", subject]
+        (self.p.dir / "apply.json").write_text(json.dumps({"streams": {name: change}}))
+        run = attempt(self.p, *rng.choice([command, ["apply", "apply.json"]]), answer=rng.choice([None, "y", "y"]))
+        final = False
+        if run.returncode == 0 and any(value is True for value in change.values()):
+            final = "error" in self.api(f"STREAM.UPDATE.{name}", **before)
+        return run, change, final
+
+
+def test_random_edits_never_surprise(p):
+    if p.program != MIDGE:  # The Go server's sources take seconds to attach.
+        return
+    client, tally = Client(p.serve(JETSTREAM)[1]), collections.Counter()
+    for seed in range(40 if "--all" in sys.argv else 3):
+        world = World(p, client, random.Random(seed), f"S{seed}")
+        for step in range(14):
+            world.publish()
+            before = world.contents()
+            run, change, final = world.edit()
+            after = world.contents()
+            asked, warned = "[y/N]" in run.stderr, "warning" in run.stderr
+            lost = set().union(*before.values()) - set().union(*after.values())
+            repeated = [m for m, n in after[world.target].items() if n > max(1, before[world.target][m])]
+            context = seed, step, change, run, lost, repeated, final
+            assert not lost or asked, context
+            assert not (repeated or final) or asked or warned, context
+            assert run.returncode == 0 or before == after, context
+            # A lower limit or a new policy removes later messages, even if it has removed none yet.
+            later = asked and not {"sources", "consumers"} & set(change) and "may remove" in run.stdout + run.stderr
+            harm = bool(lost or repeated or final) or any(before[n] - after[n] for n in world.names)
+            tally.update(edits=1, lost=bool(lost), repeated=bool(repeated), final=final,
+                         asked=asked and run.returncode == 0, idle=asked and run.returncode == 0 and not harm,
+                         later=later and run.returncode == 0 and not harm)
+    print(f"{tally['edits']} edits: {tally['lost']} lost messages, {tally['repeated']} repeated some, and "
+          f"{tally['final']} were final. Of {tally['asked']} questions, {tally['idle']} were followed by no harm at "
+          f"once; {tally['later']} of those were about a limit or a policy that removes messages later.")
+    assert tally["lost"] > 0 and tally["asked"] > tally["idle"]
+
+
+def test_a_script_is_warned_and_a_terminal_is_asked(p):
+    p.serve(JETSTREAM)
+    p.run("stream", "add", "S")
+    file = "streams { S { deny_purge: true } }"
+    (p.dir / "f").write_text(file)
+    for command in ["apply", "f"], ["stream", "edit", "S", "--deny-purge"]:
+        refused = attempt(p, *command, answer="n")
+        assert refused.returncode == 1 and "deny_purge cannot be turned off" in refused.stdout + refused.stderr
+    warned = attempt(p, "apply", "f")
+    assert warned.returncode == 0 and "warning: stream S: deny_purge" in warned.stderr
+    assert attempt(p, "apply", "f", answer="n").stderr == ""
+    p.run("stream", "add", "I", "--subjects", "i.*", "--retention", "interest")
+    p.run("consumer", "add", "I", "C", "--filter", "i.a")
+    p.run("consumer", "edit", "I", "C", "--filter", "i.*")
+    p.run("pub", "-J", "i.b", "m", "--count", 4)
+    assert "up to 4 messages" in p.run("consumer", "edit", "I", "C", "--filter", "i.a", code=USAGE)
+
+
+def test_each_way_adds_the_same_safeguards(p):
+    if p.program != MIDGE:
+        return
+    client = Client(p.serve(JETSTREAM)[1])
+    file = 'streams { S { consumers { %s { metadata { "midge.dead_letter": dead } } } } }'
+    plain = {"ack_policy": "explicit", "metadata": {"midge.dead_letter": "dead"}}
+
+    def settings(name):
+        return {k: v for k, v in p.json("consumer", "info", "S", name)["config"]["metadata"].items() if k[0] != "_"}
+    assert "midge.pin" in p.run("apply", "-", stdin=(file % "file").encode())
+    p.run("consumer", "add", "S", "flag", "--dead-letter", "dead")
+    p.run("consumer", "add", "S", "json", "--config", "-", stdin=json.dumps(plain).encode())
+    p.run("consumer", "add", "S", "later")
+    p.run("apply", "-", stdin=(file % "later").encode())
+    for name in "file", "flag", "json", "later":
+        assert settings(name) == {"midge.dead_letter": "dead", "midge.pin": "true", "midge.expire_after": "auto"}
+        again = attempt(p, "apply", "-", "--check", stdin=file % name)
+        assert (again.returncode, again.stderr) == (0, "")
+    client.call("$JS.API.CONSUMER.CREATE.S.old", {"stream_name": "S", "config": {"durable_name": "old", **plain}})
+    p.run("apply", "-", stdin=(file % "old").replace("metadata", "max_deliver: 3, metadata").encode())
+    p.run("consumer", "add", "S", "old", "--dead-letter", "dead", "--max-deliver", 3)
+    assert settings("old") == plain["metadata"]
+
+
+def test_likely_mistakes_get_a_warning(p):
+    p.serve(JETSTREAM)
+    p.run("apply", "-", stdin=b'streams { S { subjects: "s.*", consumers { old {} } } }')
+    for file, warning in (
+            ('streams { A { subjects: ["${PREFIX}.>"] } }', "not expanded"),
+            ('streams { B { subjects: "orders.>,refunds.>" } }', "with a comma"),
+            ('streams { S { consumers { old { filter_subject: "t.a" } } } }', "matches none"),
+            ("streams { S { consumers { new {} } } }", "S > old is not in the file"),
+            ("buckets { b { history: 0 } }", "unlimited"), ("buckets { c { history: 65 } }", "at most 64")):
+        first, second = (attempt(p, "apply", "-", stdin=file) for _ in range(2))
+        assert first.returncode == 0 and warning in first.stderr and second.stderr == "", (file, first, second)
+    assert "matches none" in attempt(p, "consumer", "add", "S", "c", "--filter", "t.a").stderr
+    if p.program == MIDGE:
+        assert "no stream of this" in attempt(p, "consumer", "add", "S", "d", "--dead-letter", "dead").stderr
+        assert attempt(p, "consumer", "add", "A", "d", "--dead-letter", "s.{{key}}").stderr == ""
+    for file, hint in (("streams:\n  S:\n    max_msgs: 1\n", "YAML"), (p.run("stream", "info", "S", "-j"), "`config`"),
+                       ("streams { N { storage: File } }", "it takes file, memory")):
+        assert hint in p.run("apply", "-", stdin=file.encode(), code=USAGE)
+    assert 'Would create stream N\n    max_age: "7d"\n' in \
+        p.run("apply", "-", "--dry-run", stdin=b'streams { N { max_age: "168h" } }')
+
+
+def test_check_and_several_files(p):
+    p.serve(JETSTREAM)
+    (p.dir / "a").write_text("streams { COPY { mirror: S } }")
+    (p.dir / "b").write_text("streams { S { consumers { C {} } } }")
+    assert attempt(p, "apply", "a", "b", "--check").returncode == DIFFERS and p.json("stream", "ls") == []
+    assert p.run("apply", "a", "b").index("stream S") == len("Created ")
+    assert "twice" in p.run("apply", "b", "b", code=USAGE)
+    p.run("consumer", "add", "S", "extra")
+    p.run("kv", "add", "other")
+    assert p.run("apply", "a", "b", "--check") == "Not in the file: consumer S > extra\n" \
+        "Not in the file: bucket other\n0 to create, 0 to update, 3 unchanged, 2 not in the file\n"
+    assert json.loads(p.run("apply", "a", "b", "--check", "--json").splitlines()[0]) == \
+        {"action": "undeclared", "stream": "S", "consumer": "extra"}
+
+
+def test_long_lists_need_little_memory_and_work(p):
+    if p.program != MIDGE:
+        return
+    p.serve(JETSTREAM)
+    streams = {name: {"subjects": [f"{name}.{i}.>" for i in range(30000)]} for name in "AB"}
+    streams["A"].update(metadata={f"k{i}": "v" for i in range(8000)},
+                        consumers={"C": {"filter_subjects": [f"A.{i}.x" for i in range(20000)]}})
+    streams.update({f"N{i}": {"max_msgs": i + 1} for i in range(3000)})
+    (p.dir / "f").write_text(json.dumps({"streams": streams}))
+    process = subprocess.Popen([MIDGE, "apply", "f", "--dry-run"], cwd=p.dir, env=p.env, stdout=subprocess.PIPE,
+                               preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_CPU, (120, 120)))
+    with process.stdout:
+        assert re.search(rb"3003 to create", process.stdout.read())
+    _, process.returncode, usage = os.wait4(process.pid, 0)
+    print(f"apply needed {usage.ru_maxrss >> 10} MiB and {usage.ru_utime:.1f} s")
+    assert usage.ru_maxrss < 1 << 20
+
+
+if __name__ == "__main__":
+    sys.exit(main(globals()))
