@@ -483,12 +483,21 @@ static bool has_tier(slice config)
     return !slice_eq(config, without_members(config, "metadata", SLICE_LIT("midge.tier.")));
 }
 
+static slice unfinished; /* the stream's name; it lives in the scope of the restore */
+
+bool backup_is_unfinished(const char *stream)
+{
+    return slice_eq_str(unfinished, stream);
+}
+
 int64_t backup_restore(const struct stream_backup *b, slice config, bool waits)
 {
     slice name = json_get_text(config, "name"), what = cli_format("stream %.*s", CLI_S(name)), info;
     for (;; connection_sleep(CLI_SECOND)) {
         bool may_repeat = cli_now() < b->room_expected_until;
-        info = upload(b, begin_restore(b, config, what, waits), has_tier(config), what);
+        slice subject = begin_restore(b, config, what, waits);
+        unfinished = name;
+        info = upload(b, subject, has_tier(config), what);
         if (!may_repeat || !backup_lacks_room(info))
             break;
     }
@@ -496,6 +505,7 @@ int64_t backup_restore(const struct stream_backup *b, slice config, bool waits)
     output_progress_end();
     if (json_get(info, "config").len == 0)
         cli_fail(CLI_FAILED, "%.*s: the server has not confirmed the restore", CLI_S(what));
+    unfinished = SLICE_EMPTY;
     if (waits)
         await_consumers(b, name);
     if (has_tier(b->config))

@@ -62,6 +62,9 @@ bool backup_lacks_room(slice reply);
 /* Creates the stream from a checked backup, and returns its number of messages. If it `waits`, it does so for
  * the server to give up an interrupted restore of that name, and in the end for the consumers. */
 int64_t backup_restore(const struct stream_backup *, slice config, bool waits);
+/* Returns whether the server has accepted a restore of this stream that it has not confirmed. The Go server
+ * keeps such a stream, with a part of its messages. */
+bool backup_is_unfinished(const char *stream);
 /* Creates a stream from an archive that fits into one message. */
 void backup_restore_bytes(slice config, slice archive, slice what);
 /* Returns a consumer of the checked backup that the stream on the server lacks, or an empty slice. */

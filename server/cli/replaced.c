@@ -65,7 +65,7 @@ static void remove_copies(void)
     saved.directory = NULL;
 }
 
-/* A stream that exists is the old one, or a successor that is complete. */
+/* A stream that exists is the old one or a complete successor, unless its restore has just failed. */
 static void put_back(void)
 {
     bool all_old = true;
@@ -75,14 +75,18 @@ static void put_back(void)
     connection_close(); /* It may be the cause, and a server gives up the restore of a client that has left.
                          */
     struct account_streams old = saved.streams;
+    const struct account_stream *partial = NULL;
     for (struct account_stream *s = old.items; s < old.items + old.count; s++) {
         s->backup = backup_open(path_in(saved.directory, s->name));
         s->config = s->backup.config;
+        partial = backup_is_unfinished(s->name) ? s : partial;
     }
     account_order_restore(old);
     for (struct account_stream *s; (s = account_order_next(old)) != NULL;) {
         slice info = api_try_through_outage(cli_format("STREAM.INFO.%s", s->name), SLICE_EMPTY);
-        if (api_error(info) != API_STREAM_NOT_FOUND) {
+        if (api_error(info) == 0 && s == partial) {
+            api_call(cli_format("stream %s", s->name), cli_format("STREAM.DELETE.%s", s->name), SLICE_EMPTY);
+        } else if (api_error(info) != API_STREAM_NOT_FOUND) {
             all_old = all_old && slice_eq(json_get(info, "created"), json_get(s->info, "created"));
             continue;
         }
