@@ -1,5 +1,5 @@
 /* The client-to-server parser: what becomes of the lines that the machine in grammar/client.rl has found. */
-#include "codec/client_line_private.h"
+#include "codec/message_line.h"
 
 void codec_client_init(struct codec_client *p)
 {
@@ -129,19 +129,41 @@ void codec_client_payload_taken(struct codec_client *p, size_t n)
 
 /* ----------------------------------------------------------------------------------------- lines */
 
-/* A PUB that the machine has not completed itself: it is invalid, has a stray CR, or is near the limit. */
+/* Consumes the line of a message, and its payload too if all of that has arrived. */
+static enum codec_rc leave_pub(struct codec_client *p, slice *in, struct codec_client_event *ev)
+{
+    size_t size = ev->pub.size, count;
+    codec_line_leave(&p->line, in);
+    ev->pub.payload_complete = codec_line_trailer(*in, size, &count) == CODEC_EVENT;
+    if (ev->pub.payload_complete) {
+        ev->pub.payload = slice_make(in->ptr, size);
+        codec_line_advance(&p->line, in, size + 2);
+    } else {
+        ev->pub.payload = SLICE_EMPTY;
+        p->phase = CODEC_IN_PAYLOAD;
+        p->left = size;
+    }
+    return CODEC_EVENT;
+}
+
 static enum codec_rc take_pub(struct codec_client *p, slice *in, slice text, struct codec_client_event *ev)
 {
     struct codec_line *ln = &p->line;
-    uint32_t size;
+    struct codec_client_pub *pub = &ev->pub;
     if (ln->odd)
         codec_line_split(ln, *in, text, false);
     if (ln->argc != 2 && ln->argc != 3)
         return refuse(p, CODEC_CLIENT_PUB_ARGS, text, ev);
-    if (!codec_line_number(codec_line_arg(ln, *in, ln->argc - 1), &size))
+    pub->line = text;
+    pub->subject = codec_line_arg(ln, *in, 0);
+    pub->has_reply = ln->argc == 3;
+    pub->reply = pub->has_reply ? codec_line_arg(ln, *in, 1) : SLICE_EMPTY;
+    pub->hdr_text = SLICE_EMPTY;
+    pub->hdr_size = 0;
+    pub->size_text = codec_line_arg(ln, *in, ln->argc - 1);
+    if (!codec_line_number(pub->size_text, &pub->size))
         return refuse(p, CODEC_CLIENT_PUB_SIZE, text, ev);
-    codec_client_fill_pub(ln, *in, ev, ln->argc, text, size);
-    return codec_client_leave_pub(p, in, *in, ev, ln->pos, size);
+    return leave_pub(p, in, ev);
 }
 
 static enum codec_rc take_hpub(struct codec_client *p, slice *in, slice text, struct codec_client_event *ev)
@@ -166,13 +188,13 @@ static enum codec_rc take_hpub(struct codec_client *p, slice *in, slice text, st
         return refuse(p, CODEC_CLIENT_HPUB_TOTAL_SIZE, text, ev);
     if (pub->hdr_size > pub->size)
         return refuse(p, CODEC_CLIENT_HPUB_HDR_GT_TOTAL, text, ev);
-    return codec_client_leave_pub(p, in, *in, ev, p->line.pos, ev->pub.size);
+    return leave_pub(p, in, ev);
 }
 
 static enum codec_rc take_hmsg(struct codec_client *p, slice *in, slice text, struct codec_client_event *ev)
 {
     ev->pub = (struct codec_client_pub){.line = text};
-    return codec_client_leave_pub(p, in, *in, ev, p->line.pos, ev->pub.size);
+    return leave_pub(p, in, ev);
 }
 
 static enum codec_rc take_sub(struct codec_client *p, slice *in, slice text, struct codec_client_event *ev)
@@ -263,14 +285,11 @@ static enum codec_rc take_line(struct codec_client *p, slice *in, struct codec_c
     return CODEC_EVENT;
 }
 
-enum codec_rc codec_client_outside_line(struct codec_client *parser, slice *in, struct codec_client_event *ev)
+enum codec_rc codec_client_next_general(struct codec_client *parser, slice *in, struct codec_client_event *ev)
 {
-    return parser->phase == CODEC_IN_PAYLOAD ? next_payload(parser, in, ev) : fail_again(parser, ev);
-}
-
-enum codec_rc codec_client_line_stopped(struct codec_client *parser, slice *in, struct codec_client_event *ev,
-                                        enum codec_line_rc rc)
-{
+    if (parser->phase != CODEC_IN_LINE)
+        return parser->phase == CODEC_IN_PAYLOAD ? next_payload(parser, in, ev) : fail_again(parser, ev);
+    enum codec_line_rc rc = codec_client_scan(&parser->line, *in);
     size_t pos = parser->line.pos;
     if (rc == CODEC_LINE_DONE)
         return take_line(parser, in, ev);

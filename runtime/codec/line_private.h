@@ -17,6 +17,7 @@ enum codec_line_rc {
 };
 
 /* A generated machine: runs over the bytes from ln->pos on, up to the LF of one line. */
+enum codec_line_rc codec_client_scan(struct codec_line *ln, slice in);
 enum codec_line_rc codec_server_scan(struct codec_line *ln, slice in);
 
 /* No byte of a line has been seen (a machine then begins in its start state). */
@@ -33,6 +34,17 @@ static inline uint64_t codec_line_blanks(uint64_t bytes)
     return (bytes - each * (' ' + 1)) & ~bytes & each << 7;
 }
 
+/* codec_line_run without vector instructions. */
+static inline const uint8_t *codec_line_run_portable(const uint8_t *p, const uint8_t *pe)
+{
+    for (; pe - p > 8; p += 8) {
+        uint64_t blank = codec_line_blanks(bytes_u64le(p + 1));
+        if (blank != 0)
+            return p + __builtin_ctzll(blank) / 8;
+    }
+    return p;
+}
+
 /* The last of the bytes from p + 1 on that surely belong to the same argument as the one at p. The machines
  * use it to stay in one state for eight or sixteen bytes at a time, and look at the rest themselves. */
 static inline const uint8_t *codec_line_run(const uint8_t *p, const uint8_t *pe)
@@ -47,12 +59,7 @@ static inline const uint8_t *codec_line_run(const uint8_t *p, const uint8_t *pe)
             return p + (unsigned)__builtin_ctz(blank);
     }
 #endif
-    for (; pe - p > 8; p += 8) {
-        uint64_t blank = codec_line_blanks(bytes_u64le(p + 1));
-        if (blank != 0)
-            return p + __builtin_ctzll(blank) / 8;
-    }
-    return p;
+    return codec_line_run_portable(p, pe);
 }
 
 /* A CR among n bytes from `at` on. */

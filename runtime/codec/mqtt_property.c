@@ -94,8 +94,24 @@ enum codec_mqtt_error codec_mqtt_string_error(slice text)
                                                                     : CODEC_MQTT_OK;
 }
 
+/* Returns true for most topics: those that have only ASCII above "+", and so neither NUL nor a wildcard. */
+static bool is_plain_topic(slice text)
+{
+    const uint64_t each = UINT64_C(0x0101010101010101);
+    uint64_t word, odd = 0;
+    if (text.len < sizeof(word))
+        return false;
+    for (size_t at = 0; at < text.len; at += sizeof(word)) { /* the last word overlaps the one before */
+        memcpy(&word, text.ptr + (text.len - at < sizeof(word) ? text.len - sizeof(word) : at), sizeof(word));
+        odd |= (word - each * ('+' + 1)) | word;
+    }
+    return (odd & each << 7) == 0;
+}
+
 enum codec_mqtt_error codec_mqtt_topic_error(slice text)
 {
+    if (is_plain_topic(text))
+        return CODEC_MQTT_OK;
     enum codec_mqtt_error error = codec_mqtt_string_error(text);
     if (error != CODEC_MQTT_OK || text.len == 0)
         return error;

@@ -1,7 +1,6 @@
 /* The server-to-client parser: what becomes of the lines that the machine in grammar/server_client.rl has
  * found. */
-#include "codec/line_private.h"
-#include <midge/client.h>
+#include "codec/message_line.h"
 
 void codec_server_init(struct codec_server *p)
 {
@@ -179,7 +178,7 @@ static enum codec_rc wait_for_line(struct codec_server *p, slice *in, struct cod
     return CODEC_MORE;
 }
 
-enum codec_rc codec_server_next(struct codec_server *p, slice *in, struct codec_server_event *ev)
+enum codec_rc codec_server_next_general(struct codec_server *p, slice *in, struct codec_server_event *ev)
 {
     if (p->phase == CODEC_IN_PAYLOAD)
         return next_payload(p, in, ev);

@@ -30,13 +30,13 @@ struct codec_span {
 };
 
 struct codec_line {
-    int cs;          /* the machine's state */
-    int verb;        /* the protocol's verb, 0 while it is not complete */
-    bool odd;        /* a CR stands elsewhere than before the LF */
-    uint32_t number; /* the value of the digits that the machine has read of a size */
-    size_t argc;     /* arguments begun so far; of raw text: 1 */
-    size_t pos;      /* first byte that was not looked at yet */
-    uint64_t offset; /* stream offset of the message's first byte */
+    int cs;                                   /* the machine's state */
+    int verb;                                 /* the protocol's verb, 0 while it is not complete */
+    bool odd;                                 /* a CR stands elsewhere than before the LF */
+    uint32_t number;                          /* unused; it keeps the layout of earlier releases */
+    size_t argc;                              /* arguments begun so far; of raw text: 1 */
+    size_t pos;                               /* first byte that was not looked at yet */
+    uint64_t offset;                          /* stream offset of the message's first byte */
     struct codec_span tok[CODEC_LINE_TOKENS]; /* tok[0].at is where the argument text begins */
 };
 

@@ -177,6 +177,19 @@ static void test_topics(void)
     REFUSES(codec_topic_to_subject(&out, S("a/b")), NO_ROOM);
 }
 
+static void test_every_byte_at_every_place_of_a_topic(void)
+{
+    for (size_t len = 1; len < 20; len++) {
+        for (size_t i = 0; i < len * 256; i++) {
+            uint8_t topic[20], byte = (uint8_t)i;
+            memset(topic, ',', len);
+            topic[i / 256] = byte;
+            CU_ASSERT_EQUAL(codec_topic_is_valid(slice_make(topic, len)),
+                            byte != 0 && byte != '+' && byte != '#' && byte < 0x80);
+        }
+    }
+}
+
 static void test_every_refusal_has_a_sentence(void)
 {
     for (int why = CODEC_ACCEPTED; why <= CODEC_REFUSED_NO_TOPIC; why++)
@@ -192,6 +205,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_header_writers),
     UNIT_TEST(test_mqtt_writers),
     UNIT_TEST(test_topics),
+    UNIT_TEST(test_every_byte_at_every_place_of_a_topic),
     UNIT_TEST(test_every_refusal_has_a_sentence),
 };
 UNIT_MAIN("codec_writer", tests)
