@@ -20,6 +20,7 @@ declare -A corrected=(
     [test_codec_client.c]=test_encode_refuses # a number wins over its text, and an empty reply is none
     [test_codec_encode.c]='test_refused test_nothing_is_dropped' # the same between servers, where has_reply is ignored
     [test_codec_headers.c]='test_parser_refuses test_rewriting' # "My Key" is a name; a header is not set in a broken block
+    [315967e/test_codec_encode.c]=test_refused # it lacks the other one
     [0498dfd/test_codec_http.c]=test_refused # an empty line before a request is now passed over
     [0498dfd/test_codec_json.c]=test_streams # every value of a stream is now read, as in Go
 )
