@@ -54,7 +54,20 @@ class World:
     def publish(self):
         for name in self.names * 2:
             self.count += 1
-            self.client.request(f"{name}.{self.rng.choice('ab')}", b"%d" % self.count)
+            subject = f"{name}.{self.rng.choice('ab')}"
+            self.client.request(subject, f"{subject} {self.count}".encode())
+
+    def unwanted(self, contents):
+        """Returns the payloads that an interest stream has not removed yet, although no consumer or source wants
+        them. A server removes them at a time of its choice."""
+        found, sources = set(), self.api(f"STREAM.INFO.{self.target}")["config"].get("sources", [])
+        for name in self.names:
+            readers = [s for s in sources if s["name"] == name] + \
+                [c["config"] for c in self.api(f"CONSUMER.LIST.{name}")["consumers"]]
+            filters = {r.get("filter_subject", "*")[-1] for r in readers}
+            if self.api(f"STREAM.INFO.{name}")["config"]["retention"] == "interest" and not filters & {"*", ">"}:
+                found |= {m for m in contents[name] if m.split()[0].decode()[-1] not in filters}
+        return found
 
     def is_copying(self, info):
         full = info["config"]["discard"] == "new" and info["state"]["messages"] >= info["config"]["max_msgs"] > 0
@@ -114,15 +127,16 @@ def test_random_edits_never_surprise(p):
         for step in range(14):
             world.publish()
             before = world.contents()
+            unwanted = world.unwanted(before)
             run, change, final = world.edit()
             after = world.contents()
             asked, warned = "[y/N]" in run.stderr, "warning" in run.stderr
-            lost = set().union(*before.values()) - set().union(*after.values())
+            lost = set().union(*before.values()) - set().union(*after.values()) - unwanted
             repeated = [m for m, n in after[world.target].items() if n > max(1, before[world.target][m])]
             context = seed, step, change, run, lost, repeated, final
             assert not lost or asked, context
             assert not (repeated or final) or asked or warned, context
-            assert run.returncode == 0 or before == after, context
+            assert run.returncode == 0 or not (lost or repeated), context
             # A lower limit or a new policy removes later messages, even if it has removed none yet.
             later = asked and not {"sources", "consumers"} & set(change) and "may remove" in run.stdout + run.stderr
             harm = bool(lost or repeated or final) or any(before[n] - after[n] for n in world.names)

@@ -260,6 +260,26 @@ static void judge_ended_source(struct risks *r, slice state, bool is_dropped)
             fails ? "at least " : "", lag, CLI_S(json_get_text(state, "name")));
 }
 
+static bool is_raised(const struct config_changes *c, const char *limit)
+{
+    int64_t was = json_get_int(c->before, limit), is = json_get_int(c->after, limit);
+    return was > 0 && (is <= 0 || is > was);
+}
+
+/* A source that has waited for room goes on, and its messages then replace those of their subjects. */
+static void judge_backlog(struct risks *r, const struct config_changes *c, slice info)
+{
+    int64_t lag = 0;
+    for (struct json_walk w = json_walk_of(origins_of(info)); json_next(&w);)
+        lag = api_sum(lag, json_get_int(w.value, "lag"));
+    if (lag > 0 && has_word(c->before, "discard", "new") && trims_subjects(c->after) &&
+        (is_raised(c, "max_msgs") || is_raised(c, "max_bytes")))
+        add(r, RISK_REMOVES,
+            "it now has room for %lld messages of its origins, which may push older ones out at "
+            "max_msgs_per_subject",
+            (long long)lag);
+}
+
 static void judge_origins(struct risks *r, const struct config_changes *c, slice info)
 {
     slice before = info.len > 0 ? origins_of(c->before) : SLICE_EMPTY, after = origins_of(c->after);
@@ -297,6 +317,7 @@ struct risks risks_of_stream(const struct config_changes *c, slice info)
     if (info.len > 0)
         judge_limits(&r, c, info);
     judge_origins(&r, c, info);
+    judge_backlog(&r, c, info);
     if (info.len > 0)
         judge_final_settings(&r, c);
     return r;

@@ -83,7 +83,7 @@ function* finalRisks({ config: before, mirror }, after) {
     const seals = after.sealed && !before.sealed, left = number(after.num_replicas) || 1;
     if (seals)
         yield { kind: 'seals', text: 'A sealed stream never takes or removes a message again.' };
-    for (const key of FINAL_SWITCHES.slice(seals ? 2 : 0).filter((key) => after[key] && !before[key]))
+    for (const key of FINAL_SWITCHES.slice(seals ? 2 : 0).filter((name) => after[name] && !before[name]))
         yield { kind: 'final', text: `${key} cannot be turned off again.` };
     if (number(after.first_seq) < number(before.first_seq))
         yield { kind: 'final', text: 'first_seq cannot be raised again.' };
@@ -117,6 +117,11 @@ function* sourceRisks(info, after, origins) {
         if (held > 0 && (full || (again && trims)))
             yield { kind: 'removes', text: `At its limits, ${amount} of ${source.name} may push some of its ${plural(held, 'message')} out.` };
     }
+    // A source that has waited for room goes on, and its messages then replace those of their subjects.
+    const lag = originsOf(info).reduce((sum, state) => sum + number(state.lag), 0);
+    const raised = (/** @type {string} */ key) => number(info?.config[key]) > 0 && (number(after[key]) || Infinity) > info?.config[key];
+    if (lag > 0 && info?.config.discard === 'new' && trims && (raised('max_msgs') || raised('max_bytes')))
+        yield { kind: 'removes', text: `It now has room for ${plural(lag, 'message')} of its origins, which may push older ones out at max_msgs_per_subject.` };
     for (const state of endedSources(info, after)) {
         if ((!info?.config.mirror && !has.has(originKey(state))) || isQueue(origins.get(originKey(state))?.info))
             yield { kind: 'removes', text: `It has not copied ${state.error ? 'at least ' : ''}${plural(state.lag ?? 0, 'message')} of ${state.name}, which that stream may remove.` };
