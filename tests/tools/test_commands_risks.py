@@ -123,7 +123,7 @@ def test_random_edits_never_surprise(p):
         return
     client, tally = Client(p.serve(JETSTREAM)[1]), collections.Counter()
     for seed in range(40 if "--all" in sys.argv else 3):
-        world = World(p, client, random.Random(seed), f"S{seed}")
+        world, announced = World(p, client, random.Random(seed), f"S{seed}"), False
         for step in range(14):
             world.publish()
             before = world.contents()
@@ -135,7 +135,11 @@ def test_random_edits_never_surprise(p):
             repeated = [m for m, n in after[world.target].items() if n > max(1, before[world.target][m])]
             context = seed, step, change, run, lost, repeated, final
             assert not lost or asked, context
-            assert not (repeated or final) or asked or warned, context
+            assert not final or asked or warned, context
+            # A full stream copies again only when a later edit has made room.
+            announced |= run.returncode == 0 and "second time" in run.stdout + run.stderr
+            assert not repeated or announced, context
+            announced &= any(s["lag"] > 0 for s in world.api(f"STREAM.INFO.{world.target}").get("sources", []))
             assert run.returncode == 0 or not (lost or repeated), context
             # A lower limit or a new policy removes later messages, even if it has removed none yet.
             later = asked and not {"sources", "consumers"} & set(change) and "may remove" in run.stdout + run.stderr
