@@ -237,6 +237,14 @@ export async function buckets(user, site) {
     await user.lists('.messages .preview', ['EUR', 'USD', MARKUP]);
     await user.inspect('key');
 
+    await site.run('midge kv add brief --marker-ttl 1m && midge kv create brief lease a --ttl 1h');
+    await user.go('key', { bucket: 'brief', key: 'lease' });
+    await user.click('Edit');
+    await user.fill({ value: 'b' });
+    assert.match(await user.commit('Save', 'revision 2'), / --ttl 1h/);
+    assert.match(await site.ask('midge stream get KV_brief 2'), /Nats-TTL: ?1h/);
+    await site.run('midge kv del brief --force');
+
     await user.go('key', { bucket: 'settings', key: 'shop.open' });
     await user.click('Delete');
     await user.commit('Delete', 'was deleted', 'shop.open');

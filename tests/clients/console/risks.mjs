@@ -7,6 +7,7 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { JetStream, mapSome } from '../../../server/console/page/nats/jetstream.js';
+import { ObjectStore } from '../../../server/console/page/nats/objects.js';
 import { loadOrigins, streamRisks, withSafeguards } from '../../../server/console/page/nats/risks.js';
 import { Peer, runAll } from '../peer.mjs';
 
@@ -56,6 +57,13 @@ await runAll({
             withSafeguards({}, { metadata }, true).metadata);
         await nc.close();
         return peer;
+    },
+
+    async 'an object keeps its record if its chunks cannot be purged'() {
+        const written = [], js = { call: () => Promise.reject(new Error('denied')), request: (subject) => written.push(subject) };
+        const record = { subject: '$O.B.M.bw==', seq: 2n, data: new TextEncoder().encode('{"name":"o","nuid":"n"}') };
+        await assert.rejects(new ObjectStore({ js }, 'B').delete(record), /denied/);
+        assert.deepEqual(written, []);
     },
 
     async 'an upload begins no chunk after a failure, and waits for those in flight'() {
