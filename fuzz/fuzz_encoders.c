@@ -87,12 +87,14 @@ static slice text(void)
     (DRAW((m)->subject, text()), DRAW((m)->reply, text()), DRAW((m)->size_text, text()), \
      DRAW((m)->hdr_text, text()), DRAW((m)->hdr_size, number()), DRAW_PAYLOAD(m))
 
+/* Their arguments are paths of members. NOLINTBEGIN(bugprone-macro-parentheses) */
 #define SAME(member)  slice_eq(a->member, b->member)
 #define EQUAL(member) (a->member == b->member)
 #define SAME_PAYLOAD(m)                                                                       \
     (SAME(m.payload) && b->m.size == (a->m.payload.len > 0 ? a->m.payload.len : a->m.size) && \
      (b->m.payload_complete || (!a->m.payload_complete && a->m.payload.len == 0)))
 #define SAME_MESSAGE(m) (SAME(m.subject) && SAME(m.reply) && EQUAL(m.hdr_size) && SAME_PAYLOAD(m))
+/* NOLINTEND(bugprone-macro-parentheses) */
 
 /* ---- NATS ---- */
 

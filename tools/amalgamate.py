@@ -120,7 +120,8 @@ def main() -> None:
     sources += GENERATED_WARNINGS + join_sources(tree, generated, taken)
     (out / "midge-codec.h").write_text(banner("midge-codec.h", version) + public)
     (out / "midge-codec.c").write_text(
-        banner("midge-codec.c", version) + '#define CODEC_EXPORT_INLINES\n#include "midge-codec.h"\n\n' + private + sources)
+        banner("midge-codec.c", version) + '#define CODEC_EXPORT_INLINES\n#include "midge-codec.h"\n\n' +
+        private + sources)
 
 
 if __name__ == "__main__":

@@ -133,6 +133,7 @@ bool codec_headers_block_is_valid(slice block)
 {
     struct codec_headers parser = {0};
     struct codec_headers_event event;
+    block.ptr = slice_ptr(block);
     while (codec_headers_next(&parser, &block, &event) == CODEC_EVENT) {
         if (event.kind == CODEC_HEADERS_END)
             return block.len == 0;

@@ -161,7 +161,7 @@ static enum codec_rc next_ends(struct source *s, const slice *in, struct chunk *
 
 static enum source_rc next_record(struct source *s, struct chunk *c)
 {
-    struct codec_capture_record r;
+    struct codec_capture_record r = {.time = 0};
     size_t need;
     for (;;) {
         slice in = slice_make(s->buffer + s->begin, s->end - s->begin);

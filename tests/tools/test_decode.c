@@ -652,6 +652,16 @@ static void test_subjects_and_the_limit_for_payloads(void)
 static void test_tls_is_no_error(void)
 {
     char out[4096];
+    struct shown s;
+    show_begin(&s, FORMAT_TEXT, CODEC_NO_PROTOCOL, false);
+    feed(&s, (struct chunk){.direction = CODEC_FROM_ACCEPTOR, .bytes = SLICE_LIT("INFO {}\r\n")}, 1);
+    feed(&s, (struct chunk){.direction = CODEC_FROM_DIALER, .bytes = SLICE_LIT("\x16\3\1hello\n")}, 1);
+    feed(&s, (struct chunk){.direction = CODEC_FROM_ACCEPTOR, .bytes = SLICE_LIT("\x16\3\3hello\n")}, 1);
+    feed(&s, (struct chunk){.connection = 2, .joined = true, .bytes = SLICE_LIT("\x17\3\3\nPING\r\n")},
+         SIZE_MAX);
+    CU_ASSERT_EQUAL(show_end(&s), 0);
+    CU_ASSERT_STRING_EQUAL(s.text, "#0 < INFO offset=0 json={}\n");
+    free(s.text);
     stream_shows(SLICE_LIT("INFO {}\r\n\x16\3\3\0\1\n"), "INFO offset=0 json={}\n", 0);
     stream_shows(SLICE_LIT("\x16\3\1\0\1\n"), "", 0);
     stream_shows(SLICE_LIT("INFO {}\r\n\x16\4"), "INFO offset=0 json={}\n", 1);
