@@ -119,8 +119,8 @@ bool timestamp_read_time_of_day(slice text, int *out)
     size_t minute, second;
     /*!stags:re2c format = "size_t @@ = UNSET;"; */
     /*!local:re2c
-    below_24 ":" @minute below_60 ":" @second below_60 end { goto valid; }
-    *                                                      { return false; }
+    (digit | below_24) ":" @minute below_60 ":" @second below_60 ([.,] digit+)? end { goto valid; }
+    *                                                                               { return false; }
     */
 valid:
     *out = (int)(number_at(&in, 0) * 3600 + number_at(&in, minute) * 60 + number_at(&in, second));

@@ -28,7 +28,8 @@ bool timestamp_read(slice text, struct timestamp *out, struct timestamp_error *e
  * its month or minute carries over. */
 bool timestamp_read_typed(slice text, struct timestamp *out);
 
-/* Reads "HH:MM:SS" as the seconds since midnight. */
+/* Reads "HH:MM:SS" as the seconds since midnight. As in Go, the hour may have one digit, and a fraction may
+ * follow, which does not count. */
 bool timestamp_read_time_of_day(slice text, int *out);
 
 #endif

@@ -1,10 +1,8 @@
+#include "base/json_alloc.h"
 #include "jetstream/config/document.h"
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-/* How much more room than text a document may take: an array of "{}," makes a struct out of three bytes. */
-enum { ROOM_LEAST = 512, ROOM_PER_BYTE = 128 };
 
 void js_document_free(const struct codec_json_table *table, void *document)
 {
@@ -12,25 +10,14 @@ void js_document_free(const struct codec_json_table *table, void *document)
     memset(document, 0, table->size);
 }
 
-/* Reads into a block that grows until the document fits. Each attempt overwrites all members that the one
- * before it has set, and no others. A failed allocation gives CODEC_JSON_E_ROOM. */
-static bool read_growing(const struct codec_json_table *table, void *into, slice json, bool strict,
-                         struct codec_json_error *error)
+static bool read_owned(const struct codec_json_table *table, void *into, slice json, bool strict,
+                       struct codec_json_error *error)
 {
-    size_t room = ROOM_LEAST + 2 * json.len, most = ROOM_LEAST + ROOM_PER_BYTE * json.len;
-    for (error->kind = CODEC_JSON_E_ROOM; error->kind == CODEC_JSON_E_ROOM && room <= most; room *= 2) {
-        void *block = malloc(room);
-        if (block == NULL)
-            return false;
-        struct codec_arena arena = codec_arena_on(block, room);
-        const struct codec_json_options how = {.arena = &arena, .refuse_unknown = strict, .stream = strict};
-        if (codec_json_read(table, into, json, &how, error)) {
-            *(void **)into = block;
-            return true;
-        }
-        free(block);
-    }
-    return false;
+    const struct codec_json_options how = {.refuse_unknown = strict, .stream = strict};
+    void *memory = json_read_alloc(table, into, json, how, error);
+    if (memory != NULL)
+        *(void **)into = memory;
+    return memory != NULL;
 }
 
 static bool is_blank(slice text)
@@ -47,7 +34,7 @@ bool js_document_read(const struct codec_json_table *table, void *into, slice js
 {
     char sentence[CODEC_JSON_ERROR_MAX];
     struct codec_json_error error;
-    if ((strict && is_blank(json)) || read_growing(table, into, json, strict, &error))
+    if ((strict && is_blank(json)) || read_owned(table, into, json, strict, &error))
         return true;
     memset(into, 0, table->size);
     if (error.kind == CODEC_JSON_E_ROOM)

@@ -1,0 +1,25 @@
+#include "base/json_alloc.h"
+
+#include <stdlib.h>
+
+/* How much more room than text a document may take: an array of "{}," makes a struct out of three bytes. */
+enum { ROOM_LEAST = 512, ROOM_PER_BYTE = 128 };
+
+/* Each attempt overwrites all members that the one before it has set, and no others. */
+void *json_read_alloc(const struct codec_json_table *table, void *into, slice json,
+                      struct codec_json_options options, struct codec_json_error *error)
+{
+    size_t room = ROOM_LEAST + 2 * json.len, most = ROOM_LEAST + ROOM_PER_BYTE * json.len;
+    *error = (struct codec_json_error){.kind = CODEC_JSON_E_ROOM};
+    for (; error->kind == CODEC_JSON_E_ROOM && room <= most; room *= 2) {
+        void *block = malloc(room);
+        if (block == NULL)
+            return NULL;
+        struct codec_arena arena = codec_arena_on(block, room);
+        options.arena = &arena;
+        if (codec_json_read(table, into, json, &options, error))
+            return block;
+        free(block);
+    }
+    return NULL;
+}
