@@ -23,12 +23,19 @@ uint32_t path_number(slice path, const char *suffix)
     return n <= UINT32_MAX && slice_eq_str(slice_from(name, at), suffix) ? (uint32_t)n : 0;
 }
 
+/* Returns whether the directory holds streams or consumers, whose names can be "_js_" too. */
+static bool holds_assets(slice dir)
+{
+    if (slice_eq_str(path_name(dir), "obs"))
+        dir = storage_parent(storage_parent(dir));
+    return slice_eq_str(path_name(dir), "streams");
+}
+
 bool path_is_in_group(slice path)
 {
     for (int up = 0; up < 3; up++) {
         path = storage_parent(path);
-        if (slice_eq_str(path_name(path), "_js_") &&
-            !slice_eq_str(path_name(storage_parent(path)), "streams"))
+        if (slice_eq_str(path_name(path), "_js_") && !holds_assets(storage_parent(path)))
             return true;
     }
     return false;

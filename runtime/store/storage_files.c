@@ -25,7 +25,8 @@
 const char *storage_relative(const struct storage *st, const char *dir)
 {
     size_t n = strlen(st->dir);
-    return strncmp(dir, st->dir, n) == 0 && dir[n] == '/' ? dir + n + 1 : dir;
+    /* An account's name can begin with a slash, which must not make the path absolute. */
+    return strncmp(dir, st->dir, n) == 0 && dir[n] == '/' ? dir + n + strspn(dir + n, "/") : dir;
 }
 
 bool storage_full_path(const struct storage *st, slice path, char out[DISK_PATH_MAX])

@@ -10,6 +10,7 @@
  *   msgs/index.db     when it stops; this counts if a block that the journal creates is gone, and in a
  *                     Raft group, where midge has no such file */
 #include "store/files.h"
+#include "store/journal_basis.h"
 #include "store/storage_private.h"
 
 #include <stdio.h>
@@ -119,17 +120,11 @@ static void look_at_blocks(struct survey *s, slice stream)
     files_free_list(&l);
 }
 
-static bool is_in_raft_group(slice path)
-{
-    const uint8_t *slash = memchr(path.ptr, '/', path.len);
-    return slash != NULL && slice_starts(slice_from(path, (size_t)(slash - path.ptr)), SLICE_LIT("/_js_/"));
-}
-
 static void look_around(struct survey *s, const struct journal_entry *e)
 {
     char name[32];
     struct disk_stat there;
-    bool raft = is_in_raft_group(e->path), removes = e->kind == JOURNAL_REMOVE;
+    bool raft = path_is_in_group(e->path), removes = e->kind == JOURNAL_REMOVE;
     slice parent = storage_parent(e->path);
     for (slice dir = e->path; dir.len > 0; dir = storage_parent(dir)) {
         look_at(s, dir, raft ? "msgs/index.db" : "meta.inf");

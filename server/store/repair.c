@@ -4,6 +4,7 @@
  * file, so that no server starts on a part of the copy, or starts empty. */
 #include "server/store/tool.h"
 #include "base/terminal_text.h"
+#include "jetstream/directory/account_dirs.h"
 #include "store/notes.h"
 #include "base/time_text.h"
 #include "jetstream/directory/adopt_list.h"
@@ -206,10 +207,11 @@ static enum store_rc copy_messages(struct salvage_run *r, struct opened *o, stru
     return rc;
 }
 
+/* The copy of an account outside the store directory could overwrite its original. */
 static bool target_dir(const struct salvage_run *r, const struct tree_stream *s, char out[DISK_PATH_MAX])
 {
     int n = snprintf(out, DISK_PATH_MAX, "%s/%s/streams/%s", r->root, s->account, s->name);
-    return n > 0 && n < DISK_PATH_MAX;
+    return n > 0 && n < DISK_PATH_MAX && !account_dir_is_outside(slice_str(s->account));
 }
 
 static enum store_rc copy_consumer(struct salvage_run *r, struct opened *o, const char *dir,
@@ -365,7 +367,11 @@ static void repair_stream(struct salvage_run *r, const struct tree_stream *s)
         opened_close(&o);
         good = open_anyhow(r, s, &o, &lines);
     }
-    enum store_rc rc = good && target_dir(r, s, dir) ? copy_stream(r, &o, dir) : STORE_INVALID;
+    const struct store_root target = {.disk = r->disk, .dir = r->root};
+    enum store_rc rc =
+        good && target_dir(r, s, dir) ? account_dirs_record(&target, slice_str(s->account)) : STORE_INVALID;
+    if (rc == STORE_OK)
+        rc = copy_stream(r, &o, dir);
     if (rc == STORE_OK && o.config.num_replicas > 1)
         rc = leave_unverified(r, dir);
     if (note_write(r, rc) == STORE_OK) {
@@ -513,13 +519,12 @@ static void copy_unchanged_parts(struct salvage_run *r)
     char from_root[DISK_PATH_MAX], from[DISK_PATH_MAX], to[DISK_PATH_MAX];
     const struct store_root source = {.disk = r->tree->disk, .dir = from_root, .storage = r->tree->storage},
                             target = {.dir = r->root};
-    struct files_list accounts = {0};
+    struct byte_buf accounts = {0};
     enum store_rc rc = files_path(from_root, r->tool->tree.dir, "jetstream")
-                           ? files_list_dir(source.disk, from_root, &accounts)
+                           ? account_dirs_list(&source, &accounts)
                            : STORE_INVALID;
-    for (size_t i = 0; rc == STORE_OK && i < accounts.count; i++) {
-        const char *name = accounts.names[i];
-        if (!accounts.is_dir[i] || strcmp(name, "lost+found") == 0)
+    for (const char *name = NULL; rc == STORE_OK && (name = account_dirs_next(&accounts, name)) != NULL;) {
+        if (strcmp(name, "lost+found") == 0 || account_dir_is_outside(slice_str(name)))
             continue;
         /* Files without the journal's entries would hide that a vote or an acknowledgement is lost. */
         bool replayed = check(files_errno(root_replay_groups(&source, slice_str(name))), name);
@@ -530,7 +535,7 @@ static void copy_unchanged_parts(struct salvage_run *r)
                 copy_tree(r, from, to, 0);
         }
     }
-    files_free_list(&accounts);
+    buf_free(&accounts);
     if (rc == STORE_OK && root_path(&source, from, ROOT_STAGING) && root_path(&target, to, ROOT_STAGING))
         rc = copy_file(r, from, to, VOLUME_NAME);
     r->tool->damage |= !check(files_errno(rc), r->tool->tree.dir);

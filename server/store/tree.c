@@ -2,6 +2,7 @@
 #include "net/entropy.h"
 #include "base/terminal_text.h"
 #include "base/timestamp.h"
+#include "jetstream/directory/account_dirs.h"
 #include "tier/stored.h"
 #include "server/store/overlay.h"
 #include "store/consumer/state_log.h"
@@ -85,7 +86,7 @@ int tree_open_storage(struct store_run *run, struct storage **out)
 bool tree_open(struct tree *t, const struct tree_options *opt, char why[256])
 {
     char root[DISK_PATH_MAX];
-    struct files_list l;
+    struct byte_buf accounts = {0};
     *t = (struct tree){.opt = opt, .disk = overlay_new(disk_posix(), TREE_CHANGE)};
     if (t->disk == NULL || !files_path(root, opt->dir, "jetstream")) {
         snprintf(why, 256, "out of memory, or the name is too long");
@@ -104,19 +105,20 @@ bool tree_open(struct tree *t, const struct tree_options *opt, char why[256])
                             .ctx = opt->found_ctx,
                             .is_dry = true};
     int opened = tree_open_storage(&run, &t->storage); /* The journal may create and remove streams. */
-    enum store_rc rc = files_list_dir(t->disk, root, &l);
-    if (rc != STORE_OK) {
+    enum store_rc rc = account_dirs_list(&store, &accounts);
+    if (rc != STORE_OK && (accounts.len == 0 || accounts.failed)) {
+        buf_free(&accounts);
         snprintf(why, 256,
                  rc == STORE_NOT_FOUND ? "not a store directory: it has no subdirectory `jetstream`"
                                        : "the directory `jetstream` cannot be read");
         return false;
     }
-    bool ok = true;
-    for (size_t i = 0; ok && i < l.count; i++) {
-        if (l.is_dir[i] && wanted(opt->account, l.names[i]))
-            ok = add_account(t, root, l.names[i]);
+    bool ok = rc == STORE_OK || opt->account != NULL;
+    for (const char *name = NULL; ok && (name = account_dirs_next(&accounts, name)) != NULL;) {
+        if (wanted(opt->account, name))
+            ok = add_account(t, root, name);
     }
-    files_free_list(&l);
+    buf_free(&accounts);
     if (!ok || opened < 0) {
         snprintf(why, 256, "%s",
                  ok ? "midge's journal cannot be read" : "a directory of streams cannot be read");

@@ -1,5 +1,6 @@
 #include "jetstream/assignments/announcements.h"
 
+#include "jetstream/directory/adopt_list.h"
 #include "jetstream/raft_groups/peers.h"
 #include "jetstream/directory/root.h"
 
@@ -34,15 +35,17 @@ void announcements_note(struct announcements *all, slice body, int64_t now)
 
 bool announcements_have_stream(const struct announcements *all, slice account, slice stream, int64_t now)
 {
-    char entry[2 * JS_NAME_MAX + 3] = ""; /* begins with the NUL byte of the entry before */
+    char entry[1 + ADOPT_ENTRY_MAX] = ""; /* begins with the NUL byte of the entry before */
     size_t len = 0;
     for (size_t i = 0; i < ANNOUNCEMENTS_MAX; i++) {
         slice body = body_of(now, &all->latest[i]);
         if (body.len <= ID_LEN + 1)
             continue;
         if (len == 0) {
-            snprintf(entry + 1, sizeof entry - 1, "%.*s/%.*s", ROOT_TEXT(account), ROOT_TEXT(stream));
-            len = 1 + strlen(entry + 1) + 1;
+            len =
+                1 +
+                adopt_entry_text(&(struct asset_name){.account = account, .stream = stream}, entry + 1).len +
+                1;
         }
         if (memmem(body.ptr, body.len, entry, len) != NULL)
             return true;

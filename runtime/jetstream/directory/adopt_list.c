@@ -9,15 +9,20 @@
 
 /* ---- entries ---- */
 
+slice adopt_entry_text(const struct asset_name *a, char out[ADOPT_ENTRY_MAX])
+{
+    char prefix[24] = "";
+    if (a->account.len > 0 && memchr(a->account.ptr, '/', a->account.len) != NULL)
+        snprintf(prefix, sizeof prefix, "/%zu/", a->account.len);
+    snprintf(out, ADOPT_ENTRY_MAX, "%s%.*s/%.*s%s%.*s", prefix, ROOT_TEXT(a->account), ROOT_TEXT(a->stream),
+             a->consumer.len > 0 ? "/" : "", ROOT_TEXT(a->consumer));
+    return slice_str(out);
+}
+
 void adopt_list_add(struct byte_buf *list, slice account, slice stream, slice consumer)
 {
-    buf_slice(list, account);
-    buf_u8(list, '/');
-    buf_slice(list, stream);
-    if (consumer.len > 0) {
-        buf_u8(list, '/');
-        buf_slice(list, consumer);
-    }
+    char text[ADOPT_ENTRY_MAX];
+    buf_slice(list, adopt_entry_text(&(struct asset_name){account, stream, consumer}, text));
     buf_u8(list, '\0');
 }
 
@@ -30,6 +35,20 @@ static slice take_until(slice *rest, uint8_t separator)
     return part;
 }
 
+static slice take_account(slice *entry)
+{
+    slice account = take_until(entry, '/');
+    size_t len = 0;
+    if (account.len > 0)
+        return account;
+    slice digits = take_until(entry, '/');
+    for (size_t i = 0; i < digits.len && len < DISK_PATH_MAX; i++)
+        len = len * 10 + (uint8_t)(digits.ptr[i] - '0');
+    account = slice_first(*entry, len);
+    *entry = slice_from(*entry, account.len + 1);
+    return account;
+}
+
 bool adopt_list_next(slice *rest, struct adopt_group *g)
 {
     assert(rest->len > 0);
@@ -37,7 +56,7 @@ bool adopt_list_next(slice *rest, struct adopt_group *g)
     *g = (struct adopt_group){.has_stream = false};
     while (rest->len > 0) {
         slice after = *rest, entry = take_until(&after, '\0');
-        slice account = take_until(&entry, '/'), stream = take_until(&entry, '/');
+        slice account = take_account(&entry), stream = take_until(&entry, '/');
         if (g->entries.len > 0 && (!slice_eq(account, g->account) || !slice_eq(stream, g->stream)))
             break;
         *rest = after;
@@ -76,12 +95,10 @@ bool adopt_index_make(struct adopt_index *x, slice list)
 
 bool adopt_index_has(const struct adopt_index *x, const struct asset_name *a)
 {
-    char text[3 * (JS_NAME_MAX + 1)];
+    char text[ADOPT_ENTRY_MAX];
     if (x->count == 0)
         return false;
-    snprintf(text, sizeof text, "%.*s/%.*s%s%.*s", ROOT_TEXT(a->account), ROOT_TEXT(a->stream),
-             a->consumer.len > 0 ? "/" : "", ROOT_TEXT(a->consumer));
-    const slice entry = slice_str(text);
+    const slice entry = adopt_entry_text(a, text);
     return bsearch(&entry, x->entries, x->count, sizeof *x->entries, by_bytes) != NULL;
 }
 
@@ -141,17 +158,34 @@ enum store_rc adopt_list_scan(const struct store_root *r, bool replicas, struct 
 
 /* ---- the file ---- */
 
-enum store_rc adopt_list_read(struct disk *d, const char *dir, struct byte_buf *list)
+/* An account can have the list's name. The list then lies in its directory, which is written to `dir`. */
+static bool locate(struct disk *d, const char *root, char dir[DISK_PATH_MAX], char path[DISK_PATH_MAX])
 {
-    char path[DISK_PATH_MAX];
-    return files_path(path, dir, ADOPT_LIST_FILE) ? files_read(d, path, FILE_MAX, list) : STORE_NOT_FOUND;
+    struct disk_stat st;
+    if (!files_path(path, root, ADOPT_LIST_FILE))
+        return false;
+    bool is_account = disk_stat(d, path, &st) == 0 && st.is_dir;
+    snprintf(dir, DISK_PATH_MAX, "%s", is_account ? path : root);
+    return !is_account || files_path(path, dir, ROOT_OWN_PREFIX ADOPT_LIST_FILE);
 }
 
-enum store_rc adopt_list_write(struct disk *d, const char *dir, slice list)
+bool adopt_list_may_exist(const struct store_root *r)
+{
+    char dir[DISK_PATH_MAX], path[DISK_PATH_MAX];
+    return locate(r->disk, r->dir, dir, path) && !root_lacks(r, path);
+}
+
+enum store_rc adopt_list_read(struct disk *d, const char *root, struct byte_buf *list)
+{
+    char dir[DISK_PATH_MAX], path[DISK_PATH_MAX];
+    return locate(d, root, dir, path) ? files_read(d, path, FILE_MAX, list) : STORE_NOT_FOUND;
+}
+
+enum store_rc adopt_list_write(struct disk *d, const char *root, slice list)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
-    char path[DISK_PATH_MAX];
-    if (!files_path(path, dir, ADOPT_LIST_FILE))
+    char dir[DISK_PATH_MAX], path[DISK_PATH_MAX];
+    if (!locate(d, root, dir, path))
         return STORE_BAD_STATE;
     if (list.len > 0)
         return files_write(d, path, list, dir);

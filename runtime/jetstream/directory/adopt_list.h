@@ -1,7 +1,8 @@
 /* adopt_list.h: the file "adopt" in the JetStream directory, which lists the streams and consumers that a
  * server has brought into its cluster and that have no assignment yet.
  *
- * An entry is "ACCOUNT/STREAM" or "ACCOUNT/STREAM/CONSUMER", followed by a NUL byte. The entries of one
+ * An entry is "ACCOUNT/STREAM" or "ACCOUNT/STREAM/CONSUMER", followed by a NUL byte. An account with a
+ * slash in its name has its length in front, as in "/7/acme/eu/ORDERS". The entries of one
  * stream are adjacent. The file has at most 1 GiB. Calls that take a disk block; any thread. */
 #ifndef JETSTREAM_DIRECTORY_ADOPT_LIST_H
 #define JETSTREAM_DIRECTORY_ADOPT_LIST_H
@@ -19,6 +20,9 @@ struct adopt_group {
     struct names consumers;
 };
 
+/* Writes the entry of a stream or consumer. One that has a directory is shorter than its path. */
+enum { ADOPT_ENTRY_MAX = DISK_PATH_MAX };
+slice adopt_entry_text(const struct asset_name *, char out[ADOPT_ENTRY_MAX]);
 /* Appends an entry. `consumer` is empty for a stream. */
 void adopt_list_add(struct byte_buf *list, slice account, slice stream, slice consumer);
 /* Appends an entry for each consumer of a stream, after one for the stream itself. */
@@ -42,8 +46,10 @@ bool adopt_index_has(const struct adopt_index *, const struct asset_name *);
 void adopt_index_free(struct adopt_index *);
 
 /* Appends the file's bytes. Returns STORE_NOT_FOUND if there is no file. */
-enum store_rc adopt_list_read(struct disk *, const char *dir, struct byte_buf *list);
+enum store_rc adopt_list_read(struct disk *, const char *root, struct byte_buf *list);
 /* Replaces the file, or removes it if the list is empty, and fsyncs the directory. */
-enum store_rc adopt_list_write(struct disk *, const char *dir, slice list);
+enum store_rc adopt_list_write(struct disk *, const char *root, slice list);
+/* Returns false if the store is known to have no list. */
+bool adopt_list_may_exist(const struct store_root *);
 
 #endif

@@ -1,5 +1,6 @@
 #include "jetstream/directory/changes.h"
 
+#include "jetstream/directory/account_dirs.h"
 #include "jetstream/directory/adopt_list.h"
 #include "jetstream/directory/known_streams.h"
 #include "jetstream/directory/reseal.h"
@@ -129,7 +130,7 @@ bool change_system_account(struct store_change *c, slice account)
     struct files_list streams = {0};
     if (!o.member)
         return refuse(c, "the store is a single server's, which may start with any system account");
-    if (!root_is_name(account) || !root_path(c->root, path, "%.*s/streams", ROOT_TEXT(account)))
+    if (!account_dir_is_usable(account) || !root_path(c->root, path, "%.*s/streams", ROOT_TEXT(account)))
         return refuse(c, "\"%.*s\" cannot be the name of an account", ROOT_TEXT(account));
     enum store_rc rc = files_list_dir(c->root->disk, path, &streams);
     bool has_streams = rc == STORE_OK && streams.count > 0;
@@ -247,11 +248,11 @@ bool change_account(struct store_change *c, slice from, slice to, slice stream)
     const struct store_root *r = c->root;
     struct pass p = {.change = c, .from = from, .to = to, .only = stream};
     char path[DISK_PATH_MAX];
-    if (!root_is_name(from) || !root_is_name(to) || slice_eq(from, to))
+    if (!account_dir_is_usable(from) || !account_dir_is_usable(to) || account_dirs_overlap(from, to))
         return refuse(c, "two different account names are needed");
     if (slice_eq(to, c->found.owner.system_account))
         return refuse(c, "\"%.*s\" is the system account, which cannot run streams", ROOT_TEXT(to));
-    if (!run_passes(&p, move_if_wanted))
+    if (!check(c, account_dirs_record(r, to)) || !run_passes(&p, move_if_wanted))
         return false;
     if (c->streams == 0 && /* An earlier run may have moved everything. */
         !(root_asset_path(r, &(struct asset_name){.account = to, .stream = stream}, path) &&

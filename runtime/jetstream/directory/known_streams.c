@@ -1,6 +1,7 @@
 #include "jetstream/directory/known_streams.h"
 
 #include "base/log.h"
+#include "base/name_escape.h"
 #include "base/sync_exemption.h"
 #include "store/storage_edit.h"
 
@@ -11,9 +12,12 @@
  * names can have no entry. */
 static bool path_of(const struct store_root *r, slice account, slice stream, char path[DISK_PATH_MAX])
 {
-    return root_is_name(account) && (stream.len == 0 || root_is_name(stream)) &&
-           root_path(r, path, KNOWN_STREAMS_DIR "/%.*s%s%.*s", ROOT_TEXT(account), stream.len > 0 ? "/" : "",
-                     ROOT_TEXT(stream));
+    char room[JS_NAME_MAX];
+    struct codec_out dir = codec_out_on(room, sizeof room);
+    name_put(&dir, account, NAME_AS_FILE);
+    return codec_out_ok(&dir) && dir.len > 0 && (stream.len == 0 || root_is_name(stream)) &&
+           root_path(r, path, KNOWN_STREAMS_DIR "/%.*s%s%.*s", ROOT_TEXT(codec_out_slice(&dir)),
+                     stream.len > 0 ? "/" : "", ROOT_TEXT(stream));
 }
 
 static void log_failure(struct log *log, const char *path, enum store_rc rc)
@@ -95,11 +99,14 @@ static bool list(const struct store_root *r, const char *dir, struct files_list 
     return rc == STORE_OK;
 }
 
-static void find_in_account(const struct store_root *r, slice account, struct byte_buf *missing,
-                            struct log *log)
+static void find_in_account(const struct store_root *r, slice dir, struct byte_buf *missing, struct log *log)
 {
-    char path[DISK_PATH_MAX];
+    char path[DISK_PATH_MAX], room[JS_NAME_MAX];
     struct files_list streams = {0};
+    struct codec_out unescaped = codec_out_on(room, sizeof room);
+    bool is_escaped = name_unescape(&unescaped, dir, NAME_AS_FILE) &&
+                      root_path(r, path, "%.*s", ROOT_TEXT(dir)) && root_lacks(r, path);
+    slice account = is_escaped ? codec_out_slice(&unescaped) : dir;
     bool listed = path_of(r, account, SLICE_EMPTY, path) && list(r, path, &streams, log);
     for (size_t i = 0; listed && i < streams.count; i++) {
         const struct asset_name name = {.account = account, .stream = slice_str(streams.names[i])};

@@ -56,7 +56,7 @@ enum store_rc owner_write(const struct store_root *r, const struct store_owner *
         rc = files_write(r->disk, path, codec_out_slice(&out), dir);
     free(out.ptr);
     /* A single server needs no adoption list, because it writes a complete one when it joins a cluster. */
-    if (rc == STORE_OK && !o->member && root_path(r, path, ADOPT_LIST_FILE) && !root_lacks(r, path))
+    if (rc == STORE_OK && !o->member && adopt_list_may_exist(r))
         rc = adopt_list_write(r->disk, r->dir, SLICE_EMPTY);
     return rc;
 }

@@ -4,6 +4,7 @@
 #include "jetstream/config/consumer_config.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/stream_store.h"
+#include "jetstream/directory/account_dirs.h"
 #include "jetstream/directory/known_streams.h"
 #include "jetstream/directory/run_marks.h"
 #include "raft/replay.h"
@@ -34,7 +35,7 @@ bool root_path(const struct store_root *r, char out[DISK_PATH_MAX], const char *
 
 bool root_asset_path(const struct store_root *r, const struct asset_name *a, char out[DISK_PATH_MAX])
 {
-    if (a->account.len == 0 || slice_eq_str(a->account, ".") || slice_eq_str(a->account, ".."))
+    if (!account_dir_is_usable(a->account))
         return false;
     if (a->stream.len == 0)
         return root_path(r, out, "%.*s", ROOT_TEXT(a->account));
@@ -93,22 +94,24 @@ static bool hides_names(const char *account, enum store_rc rc)
 
 static enum store_rc each(const struct store_root *r, const char *child, root_each_fn fn, void *ctx, bool all)
 {
-    struct files_list accounts = {0};
-    enum store_rc rc = files_list_dir(r->disk, r->dir, &accounts);
+    struct byte_buf accounts = {0};
+    enum store_rc rc = account_dirs_list(r, &accounts);
+    if (!all && accounts.len > 0 && !accounts.failed)
+        rc = STORE_OK;
     bool more = rc == STORE_OK;
-    for (size_t i = 0; more && i < accounts.count; i++) {
+    for (const char *account = NULL; more && (account = account_dirs_next(&accounts, account)) != NULL;) {
         char path[DISK_PATH_MAX];
         struct files_list names = {0};
-        enum store_rc listed = accounts.is_dir[i] && root_path(r, path, "%s/%s", accounts.names[i], child)
+        enum store_rc listed = root_path(r, path, "%s/%s", account, child)
                                    ? files_list_dir(r->disk, path, &names)
                                    : STORE_NOT_FOUND;
-        if (all && hides_names(accounts.names[i], listed))
+        if (all && hides_names(account, listed))
             rc = listed;
         for (size_t j = 0; listed == STORE_OK && more && j < names.count; j++)
-            more = !names.is_dir[j] || fn(ctx, slice_str(accounts.names[i]), slice_str(names.names[j]));
+            more = !names.is_dir[j] || fn(ctx, slice_str(account), slice_str(names.names[j]));
         files_free_list(&names);
     }
-    files_free_list(&accounts);
+    buf_free(&accounts);
     return rc;
 }
 

@@ -41,7 +41,7 @@ bool root_is_name(slice);
 /* Writes the root's path, a slash and the formatted text. Returns false if that is too long. */
 __attribute__((format(printf, 3, 4))) bool root_path(const struct store_root *, char out[DISK_PATH_MAX],
                                                      const char *fmt, ...);
-/* Writes the path of an asset's directory. Returns false if it is too long or a part is no name. */
+/* Writes the path of an asset's directory. Returns false if it is too long or a name cannot have files. */
 bool root_asset_path(const struct store_root *, const struct asset_name *, char out[DISK_PATH_MAX]);
 /* Return whether the path is known to exist, or known to be absent. Both are false if the disk cannot tell.
  */

@@ -1,6 +1,7 @@
 #include "jetstream/directory/run_marks.h"
 
 #include "base/sync_exemption.h"
+#include "jetstream/directory/account_dirs.h"
 #include "store/journal.h"
 
 #include <stdio.h>
@@ -187,6 +188,32 @@ static int by_hash(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
+static const uint8_t *find_row(const struct walk *w, const char *path)
+{
+    uint8_t key[ROW];
+    put_u64(key, hash_chained(0, slice_str(path)));
+    return w->listed.len > 0 ? bsearch(key, w->listed.ptr, w->listed.len / ROW, ROW, by_hash) : NULL;
+}
+
+/* Visits the root and the accounts that lie deeper. The lists of 0.5.0 lack those, so a comparison takes only
+ * the ones whose directory has a row. */
+static enum store_rc walk_store(struct walk *w)
+{
+    struct byte_buf accounts = {0};
+    enum store_rc rc = walk_dir(w, "", 0);
+    if (rc == STORE_OK && account_dirs_list(w->root, &accounts) == STORE_NO_MEMORY)
+        rc = STORE_NO_MEMORY;
+    for (const char *name = NULL; rc == STORE_OK && (name = account_dirs_next(&accounts, name)) != NULL;) {
+        if (strchr(name, '/') == NULL || !account_dir_is_plain(slice_str(name)) ||
+            (w->leftovers != NULL && find_row(w, name) == NULL))
+            continue;
+        w->visit(w, name, DIRECTORY);
+        rc = walk_dir(w, name, 1);
+    }
+    buf_free(&accounts);
+    return rc;
+}
+
 static void add_row(struct walk *w, const char *path, uint64_t size)
 {
     buf_u64(&w->rows, hash_chained(0, slice_str(path)));
@@ -196,7 +223,7 @@ static void add_row(struct walk *w, const char *path, uint64_t size)
 enum store_rc run_mark_stopped(const struct store_root *r, uint64_t generation)
 {
     struct walk w = {.root = r, .visit = add_row};
-    enum store_rc rc = walk_dir(&w, "", 0);
+    enum store_rc rc = walk_store(&w);
     if (rc == STORE_OK && w.rows.failed)
         rc = STORE_NO_MEMORY;
     if (rc == STORE_OK && w.rows.len > 0)
@@ -218,10 +245,7 @@ static bool is_in_last_leftover(const struct walk *w, const char *path)
 
 static void compare_row(struct walk *w, const char *path, uint64_t size)
 {
-    uint8_t key[ROW];
-    put_u64(key, hash_chained(0, slice_str(path)));
-    const uint8_t *row =
-        w->listed.len > 0 ? bsearch(key, w->listed.ptr, w->listed.len / ROW, ROW, by_hash) : NULL;
+    const uint8_t *row = find_row(w, path);
     if (row != NULL) {
         w->matches += size != DIRECTORY && get_u64(row + sizeof(uint64_t)) == size;
         return;
@@ -246,7 +270,7 @@ enum store_rc run_marks_find_leftovers(const struct store_root *r, const struct 
         return STORE_OK;
     for (size_t at = 0; at < w.listed.len; at += ROW)
         files += get_u64(w.listed.ptr + at + sizeof(uint64_t)) != DIRECTORY;
-    enum store_rc rc = walk_dir(&w, "", 0);
+    enum store_rc rc = walk_store(&w);
     if (rc == STORE_OK && out->paths.failed)
         rc = STORE_NO_MEMORY;
     *is_overlaid = rc == STORE_OK && w.matches == files;

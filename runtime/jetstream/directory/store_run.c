@@ -2,6 +2,7 @@
 
 #include "base/sync_exemption.h"
 #include "jetstream/config/document.h"
+#include "jetstream/directory/account_dirs.h"
 #include "jetstream/directory/owner.h"
 #include "jetstream/directory/run_marks.h"
 #include "jetstream/directory/set_aside.h"
@@ -58,7 +59,7 @@ static bool parse_asset(slice path, struct asset_name *a)
 static bool is_stream(const struct store_root *r, slice path, struct asset_name *a)
 {
     char meta[DISK_PATH_MAX];
-    return parse_asset(path, a) && a->consumer.len == 0 && root_is_name(a->account) &&
+    return parse_asset(path, a) && a->consumer.len == 0 && account_dir_is_plain(a->account) &&
            a->stream.ptr[0] != '.' && root_path(r, meta, "%.*s/meta.inf", ROOT_TEXT(path)) &&
            root_has(r, meta);
 }

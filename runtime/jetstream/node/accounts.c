@@ -3,6 +3,7 @@
 #include "account/share.h"
 #include "delivery/client_info.h"
 #include "delivery/import.h"
+#include "jetstream/directory/account_dirs.h"
 #include "jetstream/node/clustered/clustered_run.h"
 #include "jetstream/node/control/removal.h"
 #include "jetstream/node/recovery/recovery.h"
@@ -223,6 +224,18 @@ void js_account_purge(struct js_node *n, struct js_task *task)
 
 /* ---- the configuration ---- */
 
+/* Returns false on allocation failure. After another failure the account is served, and its streams report
+ * their own errors. */
+static bool record_directory(const struct js_account *a)
+{
+    enum store_rc rc = account_dirs_record(&a->node->root, a->account->name);
+    if (rc != STORE_OK && rc != STORE_NO_MEMORY)
+        log_limited(a->node->options.log, LOG_ERR,
+                    "JetStream could not prepare the directory of account '%.*s': %s",
+                    LOG_SLICE(a->account->name), store_rc_text(rc));
+    return rc != STORE_NO_MEMORY;
+}
+
 /* `account` is NULL if it has left the configuration. Loading and closing end in apply_config. */
 static bool follow(struct js_account *a, struct account *account, const struct account_jetstream *js)
 {
@@ -246,12 +259,14 @@ static bool follow(struct js_account *a, struct account *account, const struct a
         a->api_sub = js_subscribe_service(a->node->api_shard, account, &a->ingress, SLICE_LIT("$JS.API.>"));
     if (a->api_sub == NULL && !clustered)
         return false;
-    if (!wanted)
-        return true;
+    if (!wanted) /* The system account has the files of the Raft groups. */
+        return !clustered || !atomic_load(&account->system) || record_directory(a);
     if (!set_limits(a, js))
         return false;
     if (a->state == JS_ACCOUNT_ON)
         return true;
+    if (!record_directory(a))
+        return false;
     if (clustered) { /* what is on the disk runs when the cluster says so */
         a->state = JS_ACCOUNT_ON;
         js_clustered_account(a->node, a);

@@ -2,6 +2,7 @@
 
 #include "base/sync_exemption.h"
 #include "jetstream/assignments/group_builder.h"
+#include "jetstream/directory/account_dirs.h"
 #include "jetstream/directory/adopt_list.h"
 #include "jetstream/group_log/consumer_state_json.h"
 #include "jetstream/node/clustered/clustered_accounts.h"
@@ -415,8 +416,9 @@ void js_adopt_free(struct js_clustered *c)
 static struct meta_account *account_for_offer(void *ctx, slice name)
 {
     struct js_clustered *c = ctx;
-    return !root_is_name(name) || js_clustered_lacks_account(c, name) ? NULL
-                                                                      : meta_account(c->node->meta, name);
+    return !account_dir_is_usable(name) || js_clustered_lacks_account(c, name)
+               ? NULL
+               : meta_account(c->node->meta, name);
 }
 
 bool js_adopt_receive(struct js_clustered *c, slice what, slice body)

@@ -2,6 +2,7 @@
 
 #include "base/log_fields.h"
 #include "base/sync_exemption.h"
+#include "jetstream/directory/account_dirs.h"
 #include "jetstream/directory/known_streams.h"
 #include "jetstream/directory/reseal.h"
 #include "jetstream/node/consumers/consumer_replica.h"
@@ -48,13 +49,11 @@ static enum store_rc keep(struct js_node *n, const struct js_removal *r, const c
     return STORE_OK;
 }
 
-static enum store_rc delete_account(struct js_node *n, slice account, const char *path)
+static enum store_rc delete_account(struct js_node *n, slice account)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
     enum store_rc rc = js_set_aside_purge(n, account);
-    if (rc == STORE_OK)
-        rc = files_remove_tree(n->root.disk, path);
-    return rc == STORE_OK ? files_rc(disk_sync_dir(n->root.disk, n->dir)) : rc;
+    return rc == STORE_OK ? account_dir_remove(&n->root, account) : rc;
 }
 
 static bool path_of(const struct js_node *n, const struct js_removal *r, char path[DISK_PATH_MAX])
@@ -164,10 +163,9 @@ enum store_rc js_remove(struct js_node *n, const struct js_removal *r)
         return r->hosted != NULL ? STORE_OK : STORE_NOT_FOUND;
     if (n->clustered == NULL && r->name.consumer.len == 0)
         (void)known_streams_remove(&n->root, r->name.account, r->name.stream, n->options.log);
-    enum store_rc rc = !deletes ? keep(n, r, path)
-                       : r->group.len > 0 || r->name.stream.len > 0
-                           ? root_delete(&n->root, path)
-                           : delete_account(n, r->name.account, path);
+    enum store_rc rc = !deletes                                     ? keep(n, r, path)
+                       : r->group.len > 0 || r->name.stream.len > 0 ? root_delete(&n->root, path)
+                                                                    : delete_account(n, r->name.account);
     if (rc == STORE_OK && deletes)
         log_dbg(n->options.log, "JetStream deleted \"%s\", because %s", path, js_removal_text(r->why));
     if (rc != STORE_OK && rc != STORE_NOT_FOUND)

@@ -1,6 +1,7 @@
 #include "base/sync_exemption.h"
 #include "base/log_fields.h"
 #include "jetstream/catalog/restored_consumer.h"
+#include "jetstream/directory/account_dirs.h"
 #include "jetstream/node/consumers/hosted_consumer.h"
 #include "jetstream/node/control/control.h"
 #include "jetstream/node/control/removal.h"
@@ -117,14 +118,14 @@ static void find_stored_of(const struct js_node *n, const char *account, js_view
 
 void js_view_unserved(const struct js_node *n, js_view_absent_fn fn, void *ctx)
 {
-    struct files_list dirs = {0};
-    bool listed = files_list_dir(n->root.disk, n->dir, &dirs) == STORE_OK;
-    for (size_t i = 0; listed && i < dirs.count; i++) {
-        const struct js_account *a = js_account_find(n, slice_str(dirs.names[i]));
-        if (dirs.is_dir[i] && (a == NULL || a->state == JS_ACCOUNT_OFF))
-            find_stored_of(n, dirs.names[i], fn, ctx);
+    struct byte_buf accounts = {0};
+    (void)account_dirs_list(&n->root, &accounts); /* It lists the accounts that it can read. */
+    for (const char *name = NULL; (name = account_dirs_next(&accounts, name)) != NULL;) {
+        const struct js_account *a = js_account_find(n, slice_str(name));
+        if (a == NULL || a->state == JS_ACCOUNT_OFF)
+            find_stored_of(n, name, fn, ctx);
     }
-    files_free_list(&dirs);
+    buf_free(&accounts);
 }
 
 /* ---- on the stream's loop ---- */
