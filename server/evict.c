@@ -70,6 +70,17 @@ void evict_unpinned(struct client_host *h)
                              .behind = "clients due to pinned certs reload"});
 }
 
+static bool check_token(struct client *c)
+{
+    client_check_oidc_token(c);
+    return false; /* The check ends later, and logs a refusal itself. */
+}
+
+void evict_withdrawn_keys(void *host)
+{
+    begin(&(struct eviction){.host = host, .closes = check_token});
+}
+
 /* ---- an account that has too many: the newest go ---- */
 
 struct newest {

@@ -12,6 +12,10 @@ void evict_excess(struct client_host *h);
 /* Closes the clients whose certificate is no longer pinned. */
 void evict_unpinned(struct client_host *h);
 
+/* [any loop] Checks the OIDC token of each client again, which closes those whose key is withdrawn. `host` is
+ * the struct client_host. */
+void evict_withdrawn_keys(void *host);
+
 struct account;
 /* Returns whether the account has more connections here than its limits leave for this server. */
 bool evict_is_due(const struct account *a);

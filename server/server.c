@@ -400,12 +400,12 @@ static bool make_host(struct server *s, char *err)
     if (s->settings == NULL)
         return false;
     s->options = settings_options(s->settings);
-    h->oidc_keys = oidc_service_new(h->env, h->log);
+    h->oidc_keys = oidc_service_new(h->env, h->log, evict_withdrawn_keys, h);
     if (h->oidc_keys == NULL)
         return server_fail(err, "out of memory");
     oidc_service_configure(h->oidc_keys, s->options->oidc);
     server_take_dial_reports(h, s->options);
-    if (!link_settings_apply(h, s->options, &s->control))
+    if (!link_settings_apply(h, s->settings, &s->control))
         return server_fail(err, "out of memory");
     ledger_init(&h->connections, s->options->max_connections);
     atomic_init(&h->settings, s->settings);

@@ -60,9 +60,15 @@ struct routes_task {
 static void run_routes(struct net_task *task, struct net_loop *l)
 {
     struct server *s = ((struct control_task *)task)->server;
+    const struct options *o = settings_options(client_settings(&s->host));
+    struct arena *arena = arena_new(0);
+    const struct client_places urls =
+        arena == NULL ? (struct client_places){0}
+                      : server_client_urls(o, server_port(s), atomic_load(&s->websocket_port), arena);
     (void)l;
-    server_cluster_reload(s->fabric, settings_options(client_settings(&s->host)),
+    server_cluster_reload(s->fabric, o, arena == NULL || arena_failed(arena) ? NULL : &urls,
                           ((struct routes_task *)task)->tls, server_log(s));
+    arena_free(arena);
     free(task);
 }
 
@@ -146,8 +152,7 @@ static void begin_leafs(struct server *s)
     monitor_fabric(s->monitor, f);
     *task = (struct first_leafs_task){
         .control = {.task = {.fn = run_first_leafs}, .server = s},
-        .urls = {.plain = server_client_urls(o, (uint16_t)server_port(s), o->arena),
-                 .websocket = server_websocket_urls(o, (uint16_t)atomic_load(&s->websocket_port))},
+        .urls = server_client_urls(o, server_port(s), atomic_load(&s->websocket_port), o->arena),
         .alone = old == NULL};
     net_post(&s->host.loops->loops[0], &task->control.task);
 }
@@ -206,7 +211,7 @@ static void apply_areas(struct server *s, unsigned areas)
         !pid_file_write((const char *)s->options->pid_file.ptr, (int)s->config.pid, err))
         log_err(server_log(s), "Could not write pidfile: %s", err);
     server_set_polling(s);
-    if (areas & OPTIONS_AREA_ROUTES)
+    if (areas & (OPTIONS_AREA_ROUTES | OPTIONS_AREA_ADVERTISE))
         renew_routes(s);
     if (areas & OPTIONS_AREA_LEAFS)
         renew_leafs(s);
@@ -217,8 +222,7 @@ static void apply_areas(struct server *s, unsigned areas)
     if (areas & OPTIONS_AREA_LABELS)
         announce_labels(s);
     evict_excess(&s->host);
-    if (areas & OPTIONS_AREA_PINS)
-        evict_unpinned(&s->host);
+    evict_unpinned(&s->host);
 }
 
 /* The new snapshots, complete, and the tenants locked; or nothing and a sentence in err. An authority that is
@@ -295,9 +299,8 @@ bool server_reload(struct server *s, struct options *options, char *err)
     atomic_store(&s->host.settings, settings);
     ledger_set_limit(&s->host.connections, options->max_connections);
     server_take_dial_reports(&s->host, options);
-    if (!link_settings_apply(&s->host, options, &s->control))
-        log_err(server_log(s),
-                "out of memory: connections to other servers keep their old ping and write settings");
+    if (!link_settings_apply(&s->host, settings, &s->control))
+        log_err(server_log(s), "out of memory: connections to other servers keep their old settings");
     oidc_service_configure(s->host.oidc_keys, options->oidc);
     imports_publish(&s->imports, accounts, s->host.loops);
     jwt_accounts_commit(s->jwt_accounts, jwt_accounts);

@@ -146,9 +146,8 @@ static bool start_cluster(struct server *s, uint16_t port)
     char reason[ERRTEXT_MAX];
     if (s->fabric == NULL)
         return true;
-    const struct client_places urls = {
-        .plain = server_client_urls(s->options, port, s->options->arena),
-        .websocket = server_websocket_urls(s->options, (uint16_t)atomic_load(&s->websocket_port))};
+    const struct client_places urls =
+        server_client_urls(s->options, port, atomic_load(&s->websocket_port), s->options->arena);
     int rc = s->gateways == NULL ? 0 : gateways_start(s->gateways);
     if (rc < 0) {
         log_ftl(server_log(s), "Error listening on gateway port: %d - %s", s->options->gateway.port,

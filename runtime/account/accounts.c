@@ -5,6 +5,7 @@
 #include "account/callout.h"
 #include "account/name_index_private.h"
 #include "base/container_of.h"
+#include "base/name_escape.h"
 #include <midge/nkeys.h>
 #include <midge/quote.h>
 #include <stdio.h>
@@ -569,6 +570,12 @@ struct account *accounts_find(const struct accounts *t, slice name)
 {
     const struct name_entry *e = name_index_at(&t->account_index, name);
     return e != NULL ? t->accounts[e->at] : NULL;
+}
+
+slice accounts_name_in_subject(const struct accounts *t, slice text, struct codec_out *room)
+{
+    bool may_be_escaped = memchr(slice_ptr(text), '%', text.len) != NULL && accounts_find(t, text) == NULL;
+    return may_be_escaped && name_unescape(room, text, NAME_AS_TOKEN) ? codec_out_slice(room) : text;
 }
 
 struct account *accounts_global(const struct accounts *t)

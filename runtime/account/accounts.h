@@ -165,6 +165,9 @@ uint64_t accounts_generation(const struct accounts *t);
 
 /* NULL when there is none. */
 struct account *accounts_find(const struct accounts *t, slice name);
+/* Returns the name of the account that this part of a subject stands for (base/name_escape.h). The result is
+ * `text`, or lies in `room`. */
+slice accounts_name_in_subject(const struct accounts *t, slice text, struct codec_out *room);
 struct account *accounts_global(const struct accounts *t);
 struct account *accounts_system(const struct accounts *t); /* NULL with no_system_account */
 

@@ -448,7 +448,9 @@ static enum auth_verdict by_bearer(struct auth *a, const struct accounts *t, con
         return refuse_bearer(a, "only clients may log in with one");
     if (req->tls_map)
         return refuse_bearer(a, "this listener has verify_and_map, so a certificate must name the user");
-    a->bearer = oidc_token_new(text, issuer, req->oidc_keys->keys(req->oidc_keys, issuer));
+    struct oidc_keys *keys = req->oidc_keys->keys(req->oidc_keys, issuer);
+    a->bearer_keys = oidc_keys_fingerprint(keys);
+    a->bearer = oidc_token_new(text, issuer, keys);
     a->no_memory = a->bearer == NULL;
     if (a->no_memory)
         return refuse(a);
@@ -510,9 +512,19 @@ static enum auth_verdict judge_bearer(struct auth *a, const struct accounts *t,
     return a->verdict;
 }
 
+/* The issuer may have withdrawn the token's key while the job ran. */
+static bool has_other_keys(const struct auth *a, const struct oidc_issuer *issuer)
+{
+    struct oidc_keys *keys = a->request->oidc_keys->keys(a->request->oidc_keys, issuer);
+    bool other = oidc_keys_fingerprint(keys) != a->bearer_keys;
+    oidc_keys_unref(keys);
+    return other;
+}
+
 static enum auth_verdict finish_bearer(struct auth *a, const struct accounts *t)
 {
-    if (a->generation != accounts_generation(t))
+    if (a->generation != accounts_generation(t) ||
+        has_other_keys(a, &accounts_oidc(t)->issuers[a->bearer_issuer]))
         a->verdict = AUTH_AGAIN;
     else
         judge_bearer(a, t, &accounts_oidc(t)->issuers[a->bearer_issuer]);

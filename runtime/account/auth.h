@@ -119,6 +119,7 @@ struct auth {
     const struct auth_request *request; /* of a token: must stay until the end */
     struct jwt *token;
     struct oidc_token *bearer;
+    uint64_t bearer_keys; /* the fingerprint of the keys that verify it */
     size_t bearer_issuer;
     uint64_t bearer_lane;
     char *jwt_text;

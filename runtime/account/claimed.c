@@ -14,9 +14,10 @@ static void changes_at(struct claimed_world *w, int64_t time)
 
 /* ---- limits ---- */
 
+/* Only -1 means "no limit". As in the Go server, a lower number admits nothing. */
 static int64_t clamp(int64_t n)
 {
-    return n < 0 ? -1 : n > INT32_MAX ? INT32_MAX : n;
+    return n < -1 ? 0 : n > INT32_MAX ? INT32_MAX : n;
 }
 
 static int64_t or_none(int64_t n)

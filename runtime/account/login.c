@@ -231,8 +231,9 @@ enum login_verdict login_judge(const struct login_ask *ask, const struct account
     *account = accounts_find(t, login_account(ask->user));
     out->user = jwt_ref(ask->user);
     out->account = jwt_ref((struct jwt *)(uintptr_t)j.account);
-    out->subscriptions = j.limits->subscriptions;
-    out->payload = j.limits->payload;
+    out->subscriptions =
+        j.limits->subscriptions < -1 ? 0 : j.limits->subscriptions; /* Only -1 is no limit. */
+    out->payload = j.limits->payload < -1 ? 0 : j.limits->payload;
     out->bearer = j.limits->bearer || ask->user->user.limits.bearer;
     out->called_out = j.called_out;
     if (j.called_out)

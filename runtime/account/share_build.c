@@ -5,6 +5,8 @@
 #include "account/name_index_private.h"
 #include "account/share.h"
 #include "base/arena.h"
+#include "base/duration.h"
+#include "base/name_escape.h"
 #include "interest/transform.h"
 #include <midge/quote.h>
 #include <midge/subject.h>
@@ -144,7 +146,7 @@ static void add_export(struct builder *b, struct share *s, const struct export_c
         e->token_position = (size_t)c->token_position;
     if (c->response != SHARE_SINGLETON)
         e->response = c->response;
-    e->threshold = c->threshold > 0 ? c->threshold : SHARE_THRESHOLD_NS;
+    e->threshold = c->threshold > 0 ? duration_clamp(c->threshold) : SHARE_THRESHOLD_NS;
     e->allow_trace = e->allow_trace || c->allow_trace;
     if (c->latency)
         measure(b, s, e, c);
@@ -393,6 +395,9 @@ static void add_service(struct builder *b, struct share *s, const struct share *
     struct service_import *im = &s->services[s->service_count];
     *im = (struct service_import){.importer = s, .exporter = exporter, .share = c->share};
     im->export = share_service(exporter, c->subject);
+    if (im->export == NULL) /* Only the system's imports are not checked before; a failed allocation can leave
+                               one without a subject. */
+        return;
     if (!route_service(b, im, c->subject, local, err))
         fault(b,
               "Error adding service import %s: failed to create mapping transform for service import subject "
@@ -471,9 +476,16 @@ static void import_system(struct builder *b, struct share *s, const struct accou
         {"$SYS.REQ.ACCOUNT.PING.STATZ", "$SYS.REQ.ACCOUNT.", ".STATZ", false},
     };
     size_t count = s == system ? 1 : sizeof services / sizeof services[0];
-    for (size_t i = 0; i < count; i++) {
+    struct codec_out out = codec_out_on(arena_alloc(b->arena, 3 * s->name.len), 3 * s->name.len);
+    if (out.ptr == NULL)
+        return;
+    name_put(&out, s->name, NAME_AS_TOKEN);
+    slice token = codec_out_slice(&out);
+    /* If another account has the escaped name, the replies would be about that account. */
+    bool is_own = token.len > 0 && (slice_eq(token, s->name) || find(b, token) == NULL);
+    for (size_t i = 0; is_own && i < count; i++) {
         slice local = slice_str(services[i].local);
-        const slice parts[] = {slice_str(services[i].before), s->name, slice_str(services[i].after)};
+        const slice parts[] = {slice_str(services[i].before), token, slice_str(services[i].after)};
         struct import_config c = {.subject = arena_concat(b->arena, parts, 3), .share = services[i].share};
         if (find_service(s, system, local) == NULL)
             add_service(b, s, system, &c, local);

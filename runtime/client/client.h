@@ -85,6 +85,8 @@ uint64_t client_cid(const struct client *c);
  * Who is no longer let in is closed; subscriptions that are no longer allowed are removed, and the client is
  * told. */
 void client_reloaded(struct client *c);
+/* Authenticates the client again if it has logged in with an OIDC token. */
+void client_check_oidc_token(struct client *c);
 /* Is its certificate (if it came with one) still pinned? */
 bool client_check_pin(struct client *c);
 /* Close it if there are more clients than max_connections, which was lowered. false: there are not. */

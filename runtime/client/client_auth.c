@@ -558,6 +558,14 @@ void client_reloaded(struct client *c)
         recheck(c);
 }
 
+void client_check_oidc_token(struct client *c)
+{
+    if (principal_oidc_login(&c->principal) == NULL)
+        return;
+    c->principal.judged_by = 0; /* No table has this generation. */
+    recheck(c);
+}
+
 /* ---- before CONNECT ---- */
 
 void client_auth_timeout(void *ctx)

@@ -5,6 +5,7 @@
 #include "account/oidc/rules.h"
 #include "client/client_private.h"
 #include "client/urls.h"
+#include "delivery/client_info.h"
 
 #include <midge/json.h>
 #include <openssl/evp.h>
@@ -293,7 +294,7 @@ static const char *check_anonymous(struct login_record_check *c, const struct ac
 const char *login_record_refusal(struct login_record_check *c)
 {
     const struct accounts *t = accounts_now(&c->host->accounts);
-    uint8_t room[1024];
+    uint8_t room[CLIENT_INFO_ROOM];
     struct codec_arena arena = codec_arena_on(room, sizeof room);
     const struct codec_json_options options = {.arena = &arena, .borrow = true};
     struct codec_json_error error;

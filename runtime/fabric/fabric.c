@@ -99,7 +99,7 @@ static struct codec_json_strings gather_urls(const struct fabric *f, bool websoc
 {
     const struct route_set *set = atomic_load_explicit(&f->routes, memory_order_relaxed);
     struct codec_json_strings all = {0};
-    size_t routes = set == NULL || !atomic_load(&f->advertises) ? 0 : set->count, count = 0;
+    size_t routes = set == NULL || !atomic_load(&f->client_urls)->advertises ? 0 : set->count, count = 0;
     for (size_t i = 0; i < routes; i++)
         count += route_set_is_first(set, i) ? urls_of(set->routes[i], websocket)->count : 0;
     all.items = malloc((count + 1) * sizeof(slice));
@@ -114,13 +114,12 @@ static struct codec_json_strings gather_urls(const struct fabric *f, bool websoc
 /* Clients hear of all servers that are connected. Under the lock. */
 static void tell_clients(struct fabric *f, struct epoch_reader *r)
 {
-    const struct codec_info *info = &f->options.info;
-    struct client_places own = {.plain = {0}};
-    if (atomic_load(&f->advertises))
-        own = (struct client_places){.plain = info->connect_urls, .websocket = info->ws_connect_urls};
+    const struct own_client_urls *own = atomic_load(&f->client_urls);
+    if (own == NULL) /* fabric_start calls this function again. */
+        return;
     const struct client_places all = {.plain = gather_urls(f, false), .websocket = gather_urls(f, true)};
     if (all.plain.items == NULL || all.websocket.items == NULL ||
-        !client_set_urls(f->options.clients, r, slice_str(f->cluster), &own, &all))
+        !client_set_urls(f->options.clients, r, slice_str(f->cluster), &own->urls, &all))
         log_err(f->options.params.log, "out of memory: clients are not notified of other servers");
     free(all.plain.items);
     free(all.websocket.items);
@@ -465,7 +464,6 @@ struct fabric *fabric_new(const struct fabric_options *o)
     f->compression = o->params.compression;
     atomic_init(&f->pool_size, o->pool_size);
     atomic_init(&f->retries, o->retries);
-    atomic_init(&f->advertises, !o->no_advertise);
     atomic_init(&f->params, &f->options.params);
     atomic_init(&f->own, pool_pinned_new(o->accounts, o->account_count));
     pthread_mutex_init(&f->lock, NULL);
@@ -484,13 +482,8 @@ int fabric_start(struct fabric *f, const struct client_places *urls)
 {
     const struct fabric_options *o = &f->options;
     struct env_addr addr, bound;
-    f->options.info.connect_urls = urls->plain;
-    f->options.info.ws_connect_urls = urls->websocket;
-    if (!fabric_accounts_changed(f))
+    if (!fabric_accounts_changed(f) || !fabric_set_client_urls(f, urls, !o->no_advertise))
         return -ENOMEM;
-    pthread_mutex_lock(&f->lock);
-    tell_clients(f, &o->params.loops->loops[0].reader);
-    pthread_mutex_unlock(&f->lock);
     if (o->host != NULL) {
         int rc = net_addr_to_listen(o->params.env, o->host, o->port, &addr);
         if (rc == 0)
@@ -615,18 +608,19 @@ bool fabric_set_pool(struct fabric *f, unsigned size, const slice *accounts, siz
     return true;
 }
 
-bool fabric_set_tls(struct fabric *f, const struct link_params *asked)
+bool fabric_set_tls(struct fabric *f, struct net_tls_context *tls, slice name)
 {
-    struct route_params *t = malloc(sizeof *t + asked->tls_name.len);
+    const struct link_params *now = atomic_load(&f->params);
+    bool same = now->tls == tls && slice_eq(now->tls_name, name);
+    struct route_params *t = same ? NULL : malloc(sizeof *t + name.len);
     if (t == NULL) {
-        net_tls_context_drop(asked->tls);
-        return false;
+        net_tls_context_drop(tls);
+        return same;
     }
     uint8_t *at = t->tls_name;
     t->params = link_params_copy(&f->options.params);
-    t->params.tls = asked->tls;
-    t->params.auth_timeout = asked->auth_timeout;
-    t->params.tls_name = bytes_keep(&at, asked->tls_name);
+    t->params.tls = tls;
+    t->params.tls_name = bytes_keep(&at, name);
     t->before = f->made;
     f->made = t;
     atomic_store(&f->params, &t->params);
@@ -660,13 +654,51 @@ void fabric_set_dialling(struct fabric *f, bool backoff, unsigned retries)
     atomic_store(&f->retries, retries);
 }
 
-void fabric_set_advertise(struct fabric *f, bool on)
+static bool same_strings(const struct codec_json_strings *a, const struct codec_json_strings *b)
 {
-    if (atomic_exchange(&f->advertises, on) == on)
+    bool same = a->count == b->count;
+    for (size_t i = 0; same && i < a->count; i++)
+        same = slice_eq(a->items[i], b->items[i]);
+    return same;
+}
+
+static void free_client_urls(struct epoch_node *n)
+{
+    struct own_client_urls *u = (struct own_client_urls *)n;
+    if (u == NULL)
         return;
+    free(u->urls.plain.items);
+    free(u->urls.websocket.items);
+    free(u);
+}
+
+bool fabric_set_client_urls(struct fabric *f, const struct client_places *urls, bool advertises)
+{
+    static const struct client_places none;
+    struct epoch_reader *reader = &f->options.params.loops->loops[0].reader;
+    struct own_client_urls *old = atomic_load(&f->client_urls);
+    const struct client_places *told = advertises ? urls : &none;
+    if (old != NULL && old->advertises == advertises && same_strings(&old->urls.plain, &told->plain) &&
+        same_strings(&old->urls.websocket, &told->websocket))
+        return true;
+    struct own_client_urls *new = malloc(sizeof *new);
+    if (new == NULL)
+        return false;
+    *new = (struct own_client_urls){
+        .number = old == NULL ? 1 : old->number + 1,
+        .advertises = advertises,
+        .urls = {.plain = copy_strings(&told->plain), .websocket = copy_strings(&told->websocket)}};
+    if (new->urls.plain.count < told->plain.count || new->urls.websocket.count < told->websocket.count) {
+        free_client_urls(&new->dead);
+        return false;
+    }
     pthread_mutex_lock(&f->lock);
-    tell_clients(f, &f->options.params.loops->loops[0].reader);
+    atomic_store(&f->client_urls, new);
+    tell_clients(f, reader);
     pthread_mutex_unlock(&f->lock);
+    if (old != NULL)
+        epoch_retire(reader, &old->dead, free_client_urls);
+    return true;
 }
 
 void fabric_set_urls(struct fabric *f, const struct fabric_url *urls, size_t count)
@@ -724,6 +756,7 @@ void fabric_free(struct fabric *f, struct epoch_reader *r)
     free(atomic_load(&f->permissions));
     free(atomic_load(&f->own));
     free(atomic_load(&f->address));
+    free_client_urls((struct epoch_node *)atomic_load(&f->client_urls));
     pthread_mutex_destroy(&f->lock);
     free(f);
 }

@@ -18,6 +18,9 @@
 
 #include "client/urls.h"
 #include "fabric/link/link.h"
+
+/* Bytes of the name of a server, a cluster or a pinned account that routes and gateways keep. */
+enum { FABRIC_NAME_MAX = 1023 };
 #include <midge/info.h>
 
 struct fabric;
@@ -52,8 +55,8 @@ struct fabric_options {
 /* Creates the fabric, which takes ownership of the TLS context even on failure. Returns NULL on allocation
  * failure. */
 struct fabric *fabric_new(const struct fabric_options *);
-/* [first loop] Starts listening and dialling. Returns 0 or -errno. `urls` are this server's client URLs;
- * they must live as long as the fabric. */
+/* [first loop] Starts listening and dialling. Returns 0 or -errno. It copies `urls`, this server's client
+ * URLs. */
 int fabric_start(struct fabric *, const struct client_places *urls);
 /* [first loop] Stops listening and dialling. Open connections close when their loops end. */
 void fabric_stop(struct fabric *);
@@ -85,13 +88,13 @@ void fabric_set_compression(struct fabric *, const struct compression *);
  * next fabric_set_urls dials their replacements. */
 bool fabric_set_pool(struct fabric *, unsigned size, const slice *accounts, size_t count);
 
-/* [first loop] Changes TLS for new connections; open ones stay. Uses only `tls` (NULL: no TLS), `tls_name`
- * and `auth_timeout` of `params`. Takes over the reference to `tls`, even on failure. */
-bool fabric_set_tls(struct fabric *, const struct link_params *params);
+/* [first loop] Changes TLS for new connections; open ones stay. `tls` may be NULL, and `name` is the
+ * `tls_name` of struct link_params. Takes over the reference to `tls`, even on failure. */
+bool fabric_set_tls(struct fabric *, struct net_tls_context *tls, slice name);
 
-/* [first loop] Turns the exchange of client URLs on or off (the inverse of `no_advertise`). Peers that are
- * already connected are not notified. */
-void fabric_set_advertise(struct fabric *, bool on);
+/* [first loop] Copies this server's client URLs, and turns their exchange on or off (the inverse of
+ * `no_advertise`). Clients get a change at once, and peers after fabric_renew_routes. */
+bool fabric_set_client_urls(struct fabric *, const struct client_places *urls, bool advertises);
 
 /* [first loop] Sets the route address announced to servers that connect from now on. A `port` of 0 means
  * the listen port. */

@@ -40,6 +40,7 @@ struct mqtt_host *mqtt_host_new(struct client_host *clients, const struct mqtt_s
     h->settings = *settings;
     atomic_init(&h->max_ack_pending, settings->max_ack_pending);
     atomic_init(&h->api_timeout, settings->api_timeout);
+    atomic_init(&h->ack_wait, settings->ack_wait);
     pthread_mutex_init(&h->lock, NULL);
     h->server_reference =
         strndup((const char *)slice_ptr(settings->server_reference), settings->server_reference.len);
@@ -172,6 +173,7 @@ void mqtt_host_reloaded(struct mqtt_host *h, const struct mqtt_settings *setting
     h->settings = *settings;
     atomic_store(&h->session_expiry, settings->session_expiry);
     atomic_store(&h->api_timeout, settings->api_timeout);
+    atomic_store(&h->ack_wait, settings->ack_wait);
     atomic_store(&h->max_ack_pending, settings->max_ack_pending);
     pthread_mutex_unlock(&h->lock);
 }

@@ -16,6 +16,8 @@ struct mqtt_host;
 struct websocket_upgrade;
 struct websocket_request;
 
+enum { MQTT_DOMAIN_MAX = 1023 }; /* bytes of a JetStream domain */
+
 /* The settings of the mqtt block, apart from its listener. The strings must live as long as the host. */
 struct mqtt_settings {
     bool no_v5; /* refuse MQTT 5 ("version: 3") */

@@ -52,16 +52,16 @@ static bool set_callout(struct opt_reader *r, void *into, const struct cfg_entry
 
 #define OPT_OWNER struct authorization
 static const struct opt_key authorization_keys[] = {
-    OPT_KEY("user username", OPT_FIELD(OPT_STRING, user), OPT_NONE, OPT_LIVE,
+    OPT_KEY("user username", OPT_FIELD(OPT_STRING, user), OPT_NONE, OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
             "The single user name of all clients. Excludes `token` and `users`."),
-    OPT_KEY("password pass", OPT_FIELD(OPT_SECRET, password), OPT_NONE, OPT_LIVE,
+    OPT_KEY("password pass", OPT_FIELD(OPT_SECRET, password), OPT_NONE, OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
             "That user's password, in plain text or as a bcrypt hash."),
-    OPT_KEY("token", OPT_FIELD(OPT_SECRET, token), OPT_NONE, OPT_LIVE,
+    OPT_KEY("token", OPT_FIELD(OPT_SECRET, token), OPT_NONE, OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
             "The single token of all clients, in plain text or as a bcrypt hash."),
-    OPT_KEY("timeout", OPT_SET("seconds", set_timeout), OPT_UNSET("2, or the TLS timeout + 1"), OPT_LIVE,
-            "Time in which a client must authenticate."),
-    OPT_KEY("users", OPT_BLOCK("list of blocks", set_users, opt_user_block), OPT_NONE, OPT_LIVE,
-            "Users of the default account."),
+    OPT_KEY("timeout", OPT_SET("seconds", set_timeout), OPT_UNSET("2, or the TLS timeout + 1"),
+            OPT_REACH(OPT_LIVE, OPT_KEEP), "Time in which a client must authenticate."),
+    OPT_KEY("users", OPT_BLOCK("list of blocks", set_users, opt_user_block), OPT_NONE,
+            OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE), "Users of the default account."),
     OPT_KEY("default_permissions default_permission permissions",
             OPT_BLOCK("block", set_defaults, opt_permission_block), OPT_NONE, OPT_LIVE,
             "Permissions of the users that have none of their own."),
@@ -180,14 +180,14 @@ static bool set_account_mappings(struct opt_reader *r, void *into, const struct 
 
 #define OPT_OWNER struct account_limits
 static const struct opt_key limit_keys[] = {
-    OPT_KEY("max_connections max_conn", OPT_FIELD(OPT_INTEGER, connections), OPT_UNSET("unlimited"), OPT_LIVE,
-            "Client and leaf node connections of the account."),
+    OPT_KEY("max_connections max_conn", OPT_FIELD(OPT_INTEGER, connections), OPT_UNSET("unlimited"),
+            OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE), "Client and leaf node connections of the account."),
     OPT_KEY("max_subscriptions max_subs", OPT_FIELD(OPT_INTEGER, subscriptions), OPT_UNSET("unlimited"),
-            OPT_LIVE, "Subscriptions of each of its connections."),
+            OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE), "Subscriptions of each of its connections."),
     OPT_KEY("max_payload max_pay", OPT_FIELD(OPT_SIZE, payload), OPT_UNSET("unlimited"), OPT_LIVE,
             "Largest message that its clients may publish."),
-    OPT_KEY("max_leafnodes max_leafs", OPT_FIELD(OPT_INTEGER, leafnodes), OPT_UNSET("unlimited"), OPT_LIVE,
-            "Leaf node connections of the account."),
+    OPT_KEY("max_leafnodes max_leafs", OPT_FIELD(OPT_INTEGER, leafnodes), OPT_UNSET("unlimited"),
+            OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE), "Leaf node connections of the account."),
 };
 #undef OPT_OWNER
 static const struct opt_block limit_block = {OPT_KEYS("accounts.NAME.limits", limit_keys),
@@ -221,13 +221,15 @@ static bool set_rate_limit(struct opt_reader *r, void *into, const struct cfg_en
 }
 
 static const struct opt_key account_keys[] = {
-    OPT_KEY("nkey", OPT_SET("string", set_account_nkey), OPT_NONE, OPT_LIVE, "The account's public nkey."),
-    OPT_KEY("users", OPT_BLOCK("list of blocks", set_account_users, opt_user_block), OPT_NONE, OPT_LIVE,
+    OPT_KEY("nkey", OPT_SET("string", set_account_nkey), OPT_NONE, OPT_REACH(OPT_LIVE, OPT_UNRELATED),
+            "The account's public nkey."),
+    OPT_KEY("users", OPT_BLOCK("list of blocks", set_account_users, opt_user_block), OPT_NONE,
+            OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
             "The account's users. User names are unique across all accounts."),
     OPT_KEY("default_permissions", OPT_BLOCK("block", set_account_defaults, opt_permission_block), OPT_NONE,
             OPT_LIVE, "Permissions of the users that have none of their own."),
-    OPT_KEY("limits", OPT_BLOCK("block", set_limits, limit_block), OPT_NONE, OPT_LIVE,
-            "Limits on connections and messages."),
+    OPT_KEY("limits", OPT_BLOCK("block", set_limits, limit_block), OPT_NONE,
+            OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE), "Limits on connections and messages."),
     OPT_KEY("rate_limit", OPT_BLOCK("block", set_rate_limit, opt_rate_limit_block), OPT_UNSET("unlimited"),
             OPT_LIVE, "midge only. What the account's connections on this server may publish together."),
     OPT_KEY("exports", OPT_BLOCK("list of blocks", set_exports, opt_export_block), OPT_NONE, OPT_LIVE,
@@ -237,7 +239,8 @@ static const struct opt_key account_keys[] = {
     OPT_KEY("mappings maps", OPT_BLOCK("map", set_account_mappings, opt_destination_block), OPT_NONE,
             OPT_LIVE, "Subject mappings, as at the top level."),
     OPT_KEY("jetstream", OPT_BLOCK("boolean or block", set_jetstream, opt_account_jetstream_block),
-            OPT_UNSET("`false`"), OPT_LIVE, "Lets the account use JetStream. A block sets its limits."),
+            OPT_UNSET("`false`"), OPT_REACH(OPT_LIVE, OPT_UNRELATED),
+            "Lets the account use JetStream. A block sets its limits."),
     OPT_KEY("msg_trace trace_dest", OPT_BLOCK("subject or block", set_msg_trace, opt_msg_trace_block),
             OPT_NONE, OPT_LIVE, "Where traces go for messages that have a W3C `traceparent` header."),
 };

@@ -89,7 +89,8 @@ const char *options_advice(const struct options *o, size_t i)
         if (rules[rule].holds(o) && i-- == 0)
             return rules[rule].text;
     }
-    return what_is_open(o, OPT_WARNING, i);
+    const char *name = opt_name_warning(o, &i);
+    return name != NULL ? name : what_is_open(o, OPT_WARNING, i);
 }
 
 const char *options_hints(const struct options *o, size_t i)

@@ -33,7 +33,7 @@ static bool set_rtt(struct opt_reader *r, void *into, const struct cfg_entry *e)
 }
 
 static const struct opt_key keys[] = {
-    OPT_KEY("mode", OPT_SET("string", set_mode), OPT_NONE, OPT_AS_PARENT,
+    OPT_KEY("mode", OPT_SET("string", set_mode), OPT_NONE, OPT_REACH(OPT_AS_PARENT, OPT_MAY_CLOSE),
             "`off`, `accept` (only if the peer asks), `s2_uncompressed`, `s2_fast`, `s2_better`, `s2_best` "
             "or `s2_auto`. midge compresses `s2_better` and `s2_best` like `s2_fast`."),
     OPT_KEY(

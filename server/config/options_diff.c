@@ -417,7 +417,7 @@ static void compare_tls(struct compare *c)
     if ((c->a->tls == NULL) != (c->b->tls == NULL) || !options_same_context(a, b))
         changed(c, OPTIONS_AREA_TLS, "Reloaded: tls = %s", c->b->tls == NULL ? "disabled" : "enabled");
     if (!pins_eq(&a->pinned, &b->pinned))
-        changed(c, OPTIONS_AREA_PINS, "Reloaded: %zu pinned_certs", b->pinned.count);
+        changed(c, OPTIONS_AREA_TLS, "Reloaded: %zu pinned_certs", b->pinned.count);
     fixed_number(c, "TLSRateLimit", a->rate_limit, b->rate_limit);
     if ((a->first == OPT_TLS_FIRST_OFF) != (b->first == OPT_TLS_FIRST_OFF))
         changed(c, OPTIONS_AREA_TLS, "Reloaded: Client TLS handshake first: %s",

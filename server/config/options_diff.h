@@ -19,7 +19,6 @@ enum options_area {
     OPTIONS_AREA_CONNECTIONS = 1 << 3, /* max_connections: close the excess */
     OPTIONS_AREA_ACCOUNTS = 1 << 4,   /* users, accounts, credentials: always, everybody is authorised anew */
     OPTIONS_AREA_TLS = 1 << 5,        /* certificates and settings, for new connections */
-    OPTIONS_AREA_PINS = 1 << 6,       /* close whose certificate is no longer pinned */
     OPTIONS_AREA_PID_FILE = 1 << 7,   /* write the new file; the old one stays */
     OPTIONS_AREA_PORTS_FILE = 1 << 8, /* remove the old file, write the new one */
     OPTIONS_AREA_ROUTES = 1 << 10,    /* servers to connect to */

@@ -87,7 +87,8 @@ static const struct opt_key remote_keys[] = {
     OPT_KEY("urls", OPT_SET("list of URLs", set_urls), OPT_NONE, OPT_RESTART_CUSTOM,
             "Addresses of several of them."),
     OPT_KEY("tls", OPT_BLOCK("block", set_remote_tls, opt_tls_block), OPT_UNSET("that of `gateway`"),
-            OPT_PARTLY, "TLS for connections to this cluster. A reload reads the certificates again."),
+            OPT_REACH(OPT_PARTLY, OPT_MAY_CLOSE),
+            "TLS for connections to this cluster. A reload reads the certificates again."),
 };
 #undef OPT_OWNER
 static const struct opt_block remote_block = {OPT_KEYS("gateway.gateways", remote_keys),
@@ -150,7 +151,7 @@ static const struct opt_key keys[] = {
             "Clusters to connect to. Others are discovered through them."),
     OPT_KEY("authorization", OPT_BLOCK("block", set_authorization, opt_login_block), OPT_NONE,
             OPT_RESTART_CUSTOM, "User and password that other gateways must present. A token is an error."),
-    OPT_KEY("tls", OPT_BLOCK("block", set_tls, opt_tls_block), OPT_NONE, OPT_PARTLY,
+    OPT_KEY("tls", OPT_BLOCK("block", set_tls, opt_tls_block), OPT_NONE, OPT_REACH(OPT_PARTLY, OPT_MAY_CLOSE),
             "TLS for gateways. Both ends always present and verify certificates. A reload reads them again."),
     OPT_KEY("advertise", OPT_FIELD(OPT_STRING, advertise), OPT_NONE, OPT_RESTART("Gateway"),
             "`host[:port]` that other clusters are told to use."),

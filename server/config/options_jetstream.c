@@ -146,7 +146,7 @@ static bool read_count(struct opt_reader *r, const struct cfg_entry *e, int64_t 
         opt_error(r, e->value, "Expected a parseable size for %s, got %s", opt_quote(r, e->key),
                   opt_show(r, e->value));
     else
-        *to = n;
+        *to = n > 0 ? n : 0; /* Each number below 1 means the default. */
     return true;
 }
 
@@ -216,13 +216,16 @@ static bool set_batch_timeout(struct opt_reader *r, void *into, const struct cfg
 #define OPT_OWNER struct opt_jetstream
 static const struct opt_key batch_keys[] = {
     OPT_KEY("max_inflight_per_stream", OPT_FIELD(OPT_INTEGER, limits.batch_per_stream),
-            OPT_UNSET("50 atomic, 1000 fast"), OPT_LIVE, "Open batches of one stream."),
+            OPT_UNSET("50 atomic, 1000 fast"), OPT_REACH(OPT_LIVE, OPT_UNRELATED),
+            "Open batches of one stream."),
     OPT_KEY("max_inflight_total", OPT_FIELD(OPT_INTEGER, limits.batch_total),
-            OPT_UNSET("1000 atomic, 50000 fast"), OPT_LIVE, "Open batches of the server."),
-    OPT_KEY("max_msgs", OPT_FIELD(OPT_INTEGER, limits.batch_msgs), OPT_UNSET("1000"), OPT_LIVE,
-            "Messages in one atomic batch."),
+            OPT_UNSET("1000 atomic, 50000 fast"), OPT_REACH(OPT_LIVE, OPT_UNRELATED),
+            "Open batches of the server."),
+    OPT_KEY("max_msgs", OPT_FIELD(OPT_INTEGER, limits.batch_msgs), OPT_UNSET("1000"),
+            OPT_REACH(OPT_LIVE, OPT_UNRELATED), "Messages in one atomic batch."),
     OPT_KEY("timeout", OPT_FIELD_SET(OPT_DURATION, limits.batch_timeout_ns, set_batch_timeout),
-            OPT_UNSET("10s"), OPT_LIVE, "Idle time after which a batch is abandoned."),
+            OPT_UNSET("10s"), OPT_REACH(OPT_LIVE, OPT_UNRELATED),
+            "Idle time after which a batch is abandoned."),
 };
 #undef OPT_OWNER
 static const struct opt_block batch_block = {OPT_KEYS("jetstream.limits.batch", batch_keys),
@@ -240,16 +243,18 @@ static bool set_batch(struct opt_reader *r, void *into, const struct cfg_entry *
 #define OPT_OWNER struct opt_jetstream
 static const struct opt_key limit_keys[] = {
     OPT_KEY("max_ack_pending", OPT_FIELD(OPT_INTEGER, limits.max_ack_pending), OPT_UNSET("unlimited"),
-            OPT_LIVE, "Highest `max_ack_pending` that a consumer may set."),
-    OPT_KEY("max_ha_assets", OPT_FIELD(OPT_INTEGER, limits.max_ha_assets), OPT_UNSET("unlimited"), OPT_LIVE,
-            "Replicated streams and consumers that this server accepts."),
+            OPT_REACH(OPT_LIVE, OPT_UNRELATED), "Highest `max_ack_pending` that a consumer may set."),
+    OPT_KEY("max_ha_assets", OPT_FIELD(OPT_INTEGER, limits.max_ha_assets), OPT_UNSET("unlimited"),
+            OPT_REACH(OPT_LIVE, OPT_UNRELATED), "Replicated streams and consumers that this server accepts."),
     OPT_KEY("max_request_batch", OPT_FIELD(OPT_INTEGER, limits.max_request_batch), OPT_UNSET("unlimited"),
-            OPT_LIVE, "Highest `max_batch` that a consumer may set."),
+            OPT_REACH(OPT_LIVE, OPT_UNRELATED), "Highest `max_batch` that a consumer may set."),
     OPT_KEY("duplicate_window", OPT_FIELD_SET(OPT_DURATION, limits.duplicate_window_ns, set_duplicate_window),
-            OPT_UNSET("unlimited"), OPT_LIVE, "Longest duplicate window that a stream may set."),
+            OPT_UNSET("unlimited"), OPT_REACH(OPT_LIVE, OPT_UNRELATED),
+            "Longest duplicate window that a stream may set."),
     OPT_KEY("default_max_consumers", OPT_FIELD(OPT_INTEGER, limits.default_max_consumers), OPT_UNSET("1000"),
-            OPT_LIVE, "Consumers of a stream that sets no limit itself. -1 means unlimited."),
-    OPT_KEY("batch", OPT_BLOCK("block", set_batch, batch_block), OPT_NONE, OPT_LIVE,
+            OPT_REACH(OPT_LIVE, OPT_UNRELATED),
+            "Consumers of a stream that sets no limit itself. -1 means unlimited."),
+    OPT_KEY("batch", OPT_BLOCK("block", set_batch, batch_block), OPT_NONE, OPT_REACH(OPT_LIVE, OPT_UNRELATED),
             "Limits on batch publishing."),
 };
 #undef OPT_OWNER
@@ -295,16 +300,17 @@ static bool set_tpm(struct opt_reader *r, void *into, const struct cfg_entry *e)
 
 #define OPT_OWNER struct opt_jetstream
 static const struct opt_key keys[] = {
-    OPT_KEY("enabled enable", OPT_FIELD(OPT_BOOL, enabled), OPT_UNSET("`true`"), OPT_LIVE,
-            "`false` turns JetStream off although the block is present."),
+    OPT_KEY("enabled enable", OPT_FIELD(OPT_BOOL, enabled), OPT_UNSET("`true`"),
+            OPT_REACH(OPT_LIVE, OPT_UNRELATED), "`false` turns JetStream off although the block is present."),
     OPT_KEY("store_dir store storedir", OPT_SET("string", opt_set_store_dir),
             OPT_UNSET("a temporary directory"), OPT_RESTART_CUSTOM,
             "Directory under which the data is kept, in `jetstream/`. Always set it in production."),
     OPT_KEY("max_memory_store max_mem_store max_mem", OPT_SET("size", set_max_memory),
-            OPT_UNSET("75% of RAM, or of the cgroup limit or `GOMEMLIMIT` if lower"), OPT_PARTLY,
+            OPT_UNSET("75% of RAM, or of the cgroup limit or `GOMEMLIMIT` if lower"),
+            OPT_REACH(OPT_PARTLY, OPT_UNRELATED),
             "Limit on all memory streams together. A reload may only raise a limit that was set."),
     OPT_KEY("max_file_store max_file", OPT_SET("size", set_max_storage),
-            OPT_UNSET("75% of the free and already used space"), OPT_PARTLY,
+            OPT_UNSET("75% of the free and already used space"), OPT_REACH(OPT_PARTLY, OPT_UNRELATED),
             "Limit on all file streams together. A reload may only raise a limit that was set."),
     OPT_KEY("sync_interval sync", OPT_SET("`always` or duration", set_sync), OPT_UNSET("`always`"),
             OPT_RESTART_CUSTOM,
@@ -319,7 +325,7 @@ static const struct opt_key keys[] = {
             OPT_RESTART("JetStreamUniqueTag"),
             "Tag prefix, such as `az:`, in which the servers of a stream's replicas must differ."),
     OPT_KEY(
-        "confirm_change", OPT_FIELD(OPT_STRING, confirm_change), OPT_NONE, OPT_LIVE,
+        "confirm_change", OPT_FIELD(OPT_STRING, confirm_change), OPT_NONE, OPT_REACH(OPT_LIVE, OPT_UNRELATED),
         "midge only. [Changes of the store](reconfiguring.md#confirm-a-change-in-the-configuration) that the "
         "next start may make."),
     OPT_KEY("strict", OPT_FIELD(OPT_BOOL, strict), OPT_DEFAULT(true), OPT_RESTART_CUSTOM,
@@ -333,10 +339,11 @@ static const struct opt_key keys[] = {
     OPT_KEY("tpm", OPT_BLOCK("block", set_tpm, tpm_block), OPT_NONE, OPT_RESTART_CUSTOM,
             "Keys in a TPM. Not supported, as in the Go server on Linux."),
     OPT_KEY(
-        "tier", OPT_BLOCK("block", opt_set_tier, opt_tier_block), OPT_NONE, OPT_LIVE,
+        "tier", OPT_BLOCK("block", opt_set_tier, opt_tier_block), OPT_NONE,
+        OPT_REACH(OPT_LIVE, OPT_UNRELATED),
         "midge only. A bucket or directory for [streams that are larger than the disk](tiered-storage.md)."),
-    OPT_KEY("limits", OPT_BLOCK("block", set_limits, limit_block), OPT_NONE, OPT_LIVE,
-            "Server-wide limits on streams and consumers."),
+    OPT_KEY("limits", OPT_BLOCK("block", set_limits, limit_block), OPT_NONE,
+            OPT_REACH(OPT_LIVE, OPT_UNRELATED), "Server-wide limits on streams and consumers."),
     OPT_KEY("max_buffered_msgs", OPT_FIELD_SET(OPT_INTEGER, max_buffered_msgs, set_max_buffered_msgs),
             OPT_UNSET("100000"), OPT_RESTART("StreamMaxBufferedMsgs"),
             "Published messages that may wait for one stream."),
@@ -348,23 +355,27 @@ static const struct opt_key keys[] = {
     OPT_KEY("info_queue_limit", OPT_FIELD_SET(OPT_INTEGER, info_queue, set_info_queue),
             OPT_UNSET("`request_queue_limit`"), OPT_RESTART("JetStreamInfoQueueLimit"),
             "Info and list requests that may wait."),
-    OPT_KEY("stale_reads", OPT_FIELD(OPT_BOOL, stale_reads), OPT_DEFAULT(true), OPT_LIVE,
+    OPT_KEY("stale_reads", OPT_FIELD(OPT_BOOL, stale_reads), OPT_DEFAULT(true),
+            OPT_REACH(OPT_LIVE, OPT_UNRELATED),
             "midge only. Let a replica that cannot reach a quorum answer direct gets and info requests, with "
             "the header "
             "`Midge-Stale: true`; if false it refuses them."),
-    OPT_KEY("balance_leaders", OPT_FIELD(OPT_BOOL, balance_leaders), OPT_DEFAULT(false), OPT_LIVE,
+    OPT_KEY("balance_leaders", OPT_FIELD(OPT_BOOL, balance_leaders), OPT_DEFAULT(false),
+            OPT_REACH(OPT_LIVE, OPT_UNRELATED),
             "midge only. Let the leaders of streams and consumers even out among the servers that have this "
             "key."),
     OPT_KEY(
-        "pin_settings", OPT_FIELD(OPT_BOOL, pin_settings), OPT_DEFAULT(false), OPT_LIVE,
+        "pin_settings", OPT_FIELD(OPT_BOOL, pin_settings), OPT_DEFAULT(false),
+        OPT_REACH(OPT_LIVE, OPT_UNRELATED),
         "midge only. Keep the `midge.` settings that an update of a stream or consumer omits, unless it has "
         "`midge.pin: false`."),
-    OPT_KEY("meta_compact", OPT_FIELD_SET(OPT_INTEGER, meta_compact, set_meta_compact), OPT_NONE, OPT_LIVE,
+    OPT_KEY("meta_compact", OPT_FIELD_SET(OPT_INTEGER, meta_compact, set_meta_compact), OPT_NONE,
+            OPT_REACH(OPT_LIVE, OPT_UNRELATED),
             "Take the periodic snapshot of the meta group only when its log has more entries than this."),
     OPT_KEY("meta_compact_size", OPT_FIELD_SET(OPT_SIZE, meta_compact_size, set_meta_compact_size), OPT_NONE,
-            OPT_LIVE, "The same limit in bytes."),
-    OPT_KEY("meta_compact_sync", OPT_FIELD(OPT_BOOL, meta_compact_sync), OPT_NONE, OPT_LIVE,
-            "Accepted for compatibility; no effect."),
+            OPT_REACH(OPT_LIVE, OPT_UNRELATED), "The same limit in bytes."),
+    OPT_KEY("meta_compact_sync", OPT_FIELD(OPT_BOOL, meta_compact_sync), OPT_NONE,
+            OPT_REACH(OPT_LIVE, OPT_UNRELATED), "Accepted for compatibility; no effect."),
     OPT_KEY("max_outstanding_catchup", OPT_FIELD_SET(OPT_SIZE, max_catchup, set_max_catchup),
             OPT_UNSET("64MB"), OPT_RESTART("JetStreamMaxCatchup"),
             "Bytes that may be in flight to all replicas that fetch a stream from this server."),
@@ -451,22 +462,25 @@ static bool account_traffic_of(struct opt_reader *r, void *into, const struct cf
 
 static const struct opt_key account_keys[] = {
     OPT_KEY("max_memory max_mem mem memory", OPT_SET("size", account_max_memory), OPT_UNSET("unlimited"),
-            OPT_LIVE, "Bytes in the account's memory streams."),
+            OPT_REACH(OPT_LIVE, OPT_UNRELATED), "Bytes in the account's memory streams."),
     OPT_KEY("max_store max_file max_disk store disk", OPT_SET("size", account_max_storage),
-            OPT_UNSET("unlimited"), OPT_LIVE, "Bytes in its file streams."),
-    OPT_KEY("max_streams streams", OPT_SET("integer", account_max_streams), OPT_UNSET("unlimited"), OPT_LIVE,
-            "Number of streams."),
+            OPT_UNSET("unlimited"), OPT_REACH(OPT_LIVE, OPT_UNRELATED), "Bytes in its file streams."),
+    OPT_KEY("max_streams streams", OPT_SET("integer", account_max_streams), OPT_UNSET("unlimited"),
+            OPT_REACH(OPT_LIVE, OPT_UNRELATED), "Number of streams."),
     OPT_KEY("max_consumers consumers", OPT_SET("integer", account_max_consumers), OPT_UNSET("unlimited"),
-            OPT_LIVE, "Consumers of each stream."),
-    OPT_KEY("max_ack_pending", OPT_SET("integer", account_max_ack_pending), OPT_UNSET("unlimited"), OPT_LIVE,
-            "Highest `max_ack_pending` that a consumer may set."),
+            OPT_REACH(OPT_LIVE, OPT_UNRELATED), "Consumers of each stream."),
+    OPT_KEY("max_ack_pending", OPT_SET("integer", account_max_ack_pending), OPT_UNSET("unlimited"),
+            OPT_REACH(OPT_LIVE, OPT_UNRELATED), "Highest `max_ack_pending` that a consumer may set."),
     OPT_KEY("mem_max_stream_bytes memory_max_stream_bytes", OPT_SET("size", account_memory_max_stream_bytes),
-            OPT_UNSET("unlimited"), OPT_LIVE, "Highest `max_bytes` of a memory stream."),
+            OPT_UNSET("unlimited"), OPT_REACH(OPT_LIVE, OPT_UNRELATED),
+            "Highest `max_bytes` of a memory stream."),
     OPT_KEY("disk_max_stream_bytes store_max_stream_bytes", OPT_SET("size", account_storage_max_stream_bytes),
-            OPT_UNSET("unlimited"), OPT_LIVE, "Highest `max_bytes` of a file stream."),
+            OPT_UNSET("unlimited"), OPT_REACH(OPT_LIVE, OPT_UNRELATED),
+            "Highest `max_bytes` of a file stream."),
     OPT_KEY("max_bytes_required max_stream_bytes max_bytes", OPT_SET("boolean", account_bytes_required),
-            OPT_UNSET("`false`"), OPT_LIVE, "Every stream must set `max_bytes`."),
-    OPT_KEY("cluster_traffic", OPT_SET("string", account_traffic_of), OPT_UNSET("`system`"), OPT_LIVE,
+            OPT_UNSET("`false`"), OPT_REACH(OPT_LIVE, OPT_UNRELATED), "Every stream must set `max_bytes`."),
+    OPT_KEY("cluster_traffic", OPT_SET("string", account_traffic_of), OPT_UNSET("`system`"),
+            OPT_REACH(OPT_LIVE, OPT_UNRELATED),
             "`owner` carries the Raft traffic of the account's streams in the account instead of the system "
             "account."),
 };

@@ -42,6 +42,14 @@ enum opt_reload {
     OPT_RELOAD_AS_PARENT,
 };
 
+/* What a reload of the key means for the connections that are open. */
+enum opt_reach {
+    OPT_FOLLOW,    /* They take the new value, and stay open. */
+    OPT_MAY_CLOSE, /* They take the new value, and close if it no longer admits them. */
+    OPT_KEEP,      /* They keep the old value. */
+    OPT_UNRELATED, /* The key does not concern connections. */
+};
+
 /* Reads one value into `into`, the struct that the block describes. Returns false to end the block. */
 typedef bool (*opt_setter)(struct opt_reader *r, void *into, const struct cfg_entry *e);
 
@@ -57,6 +65,7 @@ struct opt_key {
     const char *refusal; /* the Go server's name for the option when it refuses a reload */
     enum opt_kind kind;
     enum opt_reload reload;
+    enum opt_reach reach;
 };
 
 #define OPT_KEY(names_, value_, default_, reload_, doc_)            \
@@ -91,6 +100,8 @@ struct opt_key {
 #define OPT_PARTLY .reload = OPT_RELOAD_PARTLY
 /* In a block that occurs in several places: the policy of the key that contains the block. */
 #define OPT_AS_PARENT .reload = OPT_RELOAD_AS_PARENT
+/* One of the policies above, for a key whose reach is not OPT_FOLLOW. */
+#define OPT_REACH(policy, reach_) policy, .reach = (reach_)
 
 struct opt_block {
     const char *title; /* its heading in the reference */

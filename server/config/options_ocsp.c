@@ -38,12 +38,12 @@ static bool read_mode(struct opt_reader *r, const struct cfg_value *v, enum opt_
 enum { STAPLE_MODE, STAPLE_URL, STAPLE_URLS };
 static const struct opt_key staple_keys[] = {
     [STAPLE_MODE] = OPT_KEY(
-        "mode", OPT_BY_CALLER("string"), OPT_UNSET("`auto`"), OPT_LIVE,
+        "mode", OPT_BY_CALLER("string"), OPT_UNSET("`auto`"), OPT_REACH(OPT_LIVE, OPT_KEEP),
         "`auto` staples if the certificate demands it. `must` also stops the server when that certificate is "
         "revoked. `always` does both for every certificate. `never` turns stapling off."),
-    [STAPLE_URL] =
-        OPT_KEY("url", OPT_BY_CALLER("URL"), OPT_UNSET("the certificate's"), OPT_LIVE, "The OCSP responder."),
-    [STAPLE_URLS] = OPT_KEY("urls", OPT_BY_CALLER("any"), OPT_NONE, OPT_LIVE,
+    [STAPLE_URL] = OPT_KEY("url", OPT_BY_CALLER("URL"), OPT_UNSET("the certificate's"),
+                           OPT_REACH(OPT_LIVE, OPT_KEEP), "The OCSP responder."),
+    [STAPLE_URLS] = OPT_KEY("urls", OPT_BY_CALLER("any"), OPT_NONE, OPT_REACH(OPT_LIVE, OPT_KEEP),
                             "Always an error, as in the Go server. Use `url`."),
 };
 const struct opt_block opt_ocsp_block = {OPT_KEYS("ocsp", staple_keys), .exact_case = true};
@@ -129,21 +129,26 @@ static bool peer_seconds(const struct place *p, const struct cfg_entry *k, bool 
 
 enum { PEER_VERIFY, PEER_WARN_ONLY, PEER_UNKNOWN, PEER_UNREACHABLE, PEER_TIMEOUT, PEER_SKEW, PEER_TTL };
 static const struct opt_key peer_keys[] = {
-    [PEER_VERIFY] = OPT_KEY("verify", OPT_BY_CALLER("boolean"), OPT_UNSET("`false`"), OPT_AS_PARENT,
-                            "Turns the check on. For clients it needs `verify` in the `tls` block."),
-    [PEER_WARN_ONLY] = OPT_KEY("warn_only", OPT_BY_CALLER("boolean"), OPT_UNSET("`false`"), OPT_AS_PARENT,
-                               "Log a failed check, but accept the peer."),
-    [PEER_UNKNOWN] = OPT_KEY("unknown_is_good", OPT_BY_CALLER("boolean"), OPT_UNSET("`false`"), OPT_AS_PARENT,
-                             "Accept a certificate that the responder does not know."),
+    [PEER_VERIFY] =
+        OPT_KEY("verify", OPT_BY_CALLER("boolean"), OPT_UNSET("`false`"), OPT_REACH(OPT_AS_PARENT, OPT_KEEP),
+                "Turns the check on. For clients it needs `verify` in the `tls` block."),
+    [PEER_WARN_ONLY] =
+        OPT_KEY("warn_only", OPT_BY_CALLER("boolean"), OPT_UNSET("`false`"),
+                OPT_REACH(OPT_AS_PARENT, OPT_KEEP), "Log a failed check, but accept the peer."),
+    [PEER_UNKNOWN] =
+        OPT_KEY("unknown_is_good", OPT_BY_CALLER("boolean"), OPT_UNSET("`false`"),
+                OPT_REACH(OPT_AS_PARENT, OPT_KEEP), "Accept a certificate that the responder does not know."),
     [PEER_UNREACHABLE] = OPT_KEY(
-        "allow_when_ca_unreachable", OPT_BY_CALLER("boolean"), OPT_UNSET("`false`"), OPT_AS_PARENT,
+        "allow_when_ca_unreachable", OPT_BY_CALLER("boolean"), OPT_UNSET("`false`"),
+        OPT_REACH(OPT_AS_PARENT, OPT_KEEP),
         "Accept the peer when the responder does not reply, unless the certificate is known to be revoked."),
-    [PEER_TIMEOUT] = OPT_KEY("ca_timeout", OPT_BY_CALLER("seconds"), OPT_UNSET("2"), OPT_AS_PARENT,
-                             "Time in which the responder must reply."),
-    [PEER_SKEW] = OPT_KEY("allowed_clockskew", OPT_BY_CALLER("seconds"), OPT_UNSET("30"), OPT_AS_PARENT,
-                          "Tolerance on the validity period of a response."),
+    [PEER_TIMEOUT] = OPT_KEY("ca_timeout", OPT_BY_CALLER("seconds"), OPT_UNSET("2"),
+                             OPT_REACH(OPT_AS_PARENT, OPT_KEEP), "Time in which the responder must reply."),
+    [PEER_SKEW] =
+        OPT_KEY("allowed_clockskew", OPT_BY_CALLER("seconds"), OPT_UNSET("30"),
+                OPT_REACH(OPT_AS_PARENT, OPT_KEEP), "Tolerance on the validity period of a response."),
     [PEER_TTL] = OPT_KEY("cache_ttl_when_next_update_unset", OPT_BY_CALLER("seconds"), OPT_UNSET("3600"),
-                         OPT_AS_PARENT, "Lifetime of a response that states none."),
+                         OPT_REACH(OPT_AS_PARENT, OPT_KEEP), "Lifetime of a response that states none."),
 };
 const struct opt_block opt_ocsp_peer_block = {OPT_KEYS("tls.ocsp_peer", peer_keys)};
 
@@ -210,14 +215,15 @@ static bool cache_interval(struct opt_reader *r, const struct cfg_value *v, stru
 
 enum { CACHE_TYPE, CACHE_STORE, CACHE_PRESERVE, CACHE_INTERVAL };
 static const struct opt_key cache_keys[] = {
-    [CACHE_TYPE] =
-        OPT_KEY("type", OPT_BY_CALLER("string"), OPT_UNSET("`local`"), OPT_LIVE, "`local` or `none`."),
-    [CACHE_STORE] = OPT_KEY("local_store", OPT_BY_CALLER("string"), OPT_UNSET("`_rc_`"), OPT_LIVE,
-                            "Directory in which the cache is saved."),
-    [CACHE_PRESERVE] = OPT_KEY("preserve_revoked", OPT_BY_CALLER("boolean"), OPT_UNSET("`false`"), OPT_LIVE,
+    [CACHE_TYPE] = OPT_KEY("type", OPT_BY_CALLER("string"), OPT_UNSET("`local`"),
+                           OPT_REACH(OPT_LIVE, OPT_UNRELATED), "`local` or `none`."),
+    [CACHE_STORE] = OPT_KEY("local_store", OPT_BY_CALLER("string"), OPT_UNSET("`_rc_`"),
+                            OPT_REACH(OPT_LIVE, OPT_UNRELATED), "Directory in which the cache is saved."),
+    [CACHE_PRESERVE] = OPT_KEY("preserve_revoked", OPT_BY_CALLER("boolean"), OPT_UNSET("`false`"),
+                               OPT_REACH(OPT_LIVE, OPT_UNRELATED),
                                "Never drop a response that says a certificate is revoked."),
-    [CACHE_INTERVAL] = OPT_KEY("save_interval", OPT_BY_CALLER("seconds"), OPT_UNSET("300"), OPT_LIVE,
-                               "Time between saves, at least 1."),
+    [CACHE_INTERVAL] = OPT_KEY("save_interval", OPT_BY_CALLER("seconds"), OPT_UNSET("300"),
+                               OPT_REACH(OPT_LIVE, OPT_UNRELATED), "Time between saves, at least 1."),
 };
 const struct opt_block opt_ocsp_cache_block = {OPT_KEYS("ocsp_cache", cache_keys)};
 

@@ -132,19 +132,19 @@ static bool set_rate_limit(struct opt_reader *r, void *into, const struct cfg_en
 #define OPT_OWNER struct oidc_rule
 static const struct opt_key rule_keys[] = {
     OPT_KEY(
-        "match", OPT_SET("map", set_match), OPT_UNSET("every token"), OPT_LIVE,
+        "match", OPT_SET("map", set_match), OPT_UNSET("every token"), OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
         "For each claim, a value or a list of values, of which the token must have one. `*` stands for any "
         "text."),
-    OPT_KEY("account", OPT_SET("string", set_account), OPT_UNSET("`$G`"), OPT_LIVE,
+    OPT_KEY("account", OPT_SET("string", set_account), OPT_UNSET("`$G`"), OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
             "The user's account. It is required if the configuration has accounts beside the system's."),
     OPT_KEY("permissions", OPT_BLOCK("block", set_permissions, opt_permission_block),
             OPT_UNSET("the account's default permissions"), OPT_LIVE,
             "What the user may publish and subscribe to. A subject may contain `{{claim}}`."),
     OPT_KEY("allowed_connection_types connection_types", OPT_SET("string or list", set_connection_types),
-            OPT_UNSET("all of these"), OPT_LIVE,
+            OPT_UNSET("all of these"), OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
             "Any of `STANDARD`, `WEBSOCKET`, `MQTT`, `MQTT_WS` and `IN_PROCESS`."),
-    OPT_KEY("proxy_required", OPT_FIELD(OPT_BOOL, user.proxy_required), OPT_NONE, OPT_LIVE,
-            "Accept the user only through a trusted proxy."),
+    OPT_KEY("proxy_required", OPT_FIELD(OPT_BOOL, user.proxy_required), OPT_NONE,
+            OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE), "Accept the user only through a trusted proxy."),
     OPT_KEY("rate_limit", OPT_BLOCK("block", set_rate_limit, opt_rate_limit_block), OPT_UNSET("the server's"),
             OPT_LIVE, "What the connections of one user on this server may publish together."),
 };
@@ -179,9 +179,9 @@ static bool set_scopes(struct opt_reader *r, void *into, const struct cfg_entry 
 
 #define OPT_OWNER struct oidc_issuer
 static const struct opt_key console_keys[] = {
-    OPT_KEY("client_id", OPT_FIELD(OPT_STRING, console_client_id), OPT_UNSET("required"), OPT_LIVE,
-            "The ID of the console's public client at the issuer."),
-    OPT_KEY("scopes", OPT_SET("string or list", set_scopes), OPT_NONE, OPT_LIVE,
+    OPT_KEY("client_id", OPT_FIELD(OPT_STRING, console_client_id), OPT_UNSET("required"),
+            OPT_REACH(OPT_LIVE, OPT_UNRELATED), "The ID of the console's public client at the issuer."),
+    OPT_KEY("scopes", OPT_SET("string or list", set_scopes), OPT_NONE, OPT_REACH(OPT_LIVE, OPT_UNRELATED),
             "The scopes that the console requests."),
 };
 static const struct opt_block console_block = {OPT_KEYS("oidc.issuers.console", console_keys),
@@ -282,37 +282,41 @@ static bool set_claims(struct opt_reader *r, void *into, const struct cfg_entry 
 }
 
 static const struct opt_key issuer_keys[] = {
-    OPT_KEY("issuer", OPT_FIELD(OPT_STRING, name), OPT_UNSET("required"), OPT_LIVE,
+    OPT_KEY("issuer", OPT_FIELD(OPT_STRING, name), OPT_UNSET("required"), OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
             "The `iss` of the tokens, compared byte for byte."),
-    OPT_KEY("audience", OPT_SET("string or list", set_audience), OPT_UNSET("required"), OPT_LIVE,
-            "A token's `aud` must contain one of these."),
-    OPT_KEY("rules", OPT_BLOCK("list of blocks", set_rules, rule_block), OPT_UNSET("required"), OPT_LIVE,
+    OPT_KEY("audience", OPT_SET("string or list", set_audience), OPT_UNSET("required"),
+            OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE), "A token's `aud` must contain one of these."),
+    OPT_KEY("rules", OPT_BLOCK("list of blocks", set_rules, rule_block), OPT_UNSET("required"),
+            OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
             "The first rule that matches a token decides. A token that none matches is refused."),
-    OPT_KEY("claims", OPT_SET("map of lists", set_claims), OPT_NONE, OPT_LIVE,
+    OPT_KEY("claims", OPT_SET("map of lists", set_claims), OPT_NONE, OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
             "Names for claims inside objects, such as `roles: [realm_access, roles]`."),
-    OPT_KEY("user_claim", OPT_FIELD(OPT_STRING, user_claim), OPT_UNSET("`sub`"), OPT_LIVE,
+    OPT_KEY("user_claim", OPT_FIELD(OPT_STRING, user_claim), OPT_UNSET("`sub`"),
+            OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
             "The claim that names the user in monitoring and for rate limits."),
     OPT_KEY("discovery_url", OPT_SET("string", set_discovery_url),
-            OPT_UNSET("`issuer` and `" DISCOVERY_PATH "`"), OPT_LIVE,
+            OPT_UNSET("`issuer` and `" DISCOVERY_PATH "`"), OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
             "The document that says where the keys are."),
-    OPT_KEY("jwks_url", OPT_SET("string", set_jwks_url), OPT_NONE, OPT_LIVE,
+    OPT_KEY("jwks_url", OPT_SET("string", set_jwks_url), OPT_NONE, OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
             "The key set's URL, instead of discovery."),
-    OPT_KEY("jwks_file", OPT_SET("string", set_jwks_file), OPT_NONE, OPT_LIVE,
+    OPT_KEY("jwks_file", OPT_SET("string", set_jwks_file), OPT_NONE, OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
             "A file with the key set, instead of discovery."),
-    OPT_KEY("ca_file", OPT_SET("string", set_ca_file), OPT_UNSET("the system's authorities"), OPT_LIVE,
+    OPT_KEY("ca_file", OPT_SET("string", set_ca_file), OPT_UNSET("the system's authorities"),
+            OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
             "Authorities that the issuer's certificate is checked against."),
-    OPT_KEY("token_file", OPT_SET("string", set_token_file), OPT_NONE, OPT_LIVE,
+    OPT_KEY("token_file", OPT_SET("string", set_token_file), OPT_NONE, OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
             "A file with a bearer token that the server sends when it fetches the keys."),
-    OPT_KEY("refresh", OPT_FIELD(OPT_DURATION, keys.refresh), OPT_UNSET("1h, or 1m for a file"), OPT_LIVE,
-            "How often the keys are fetched, from 1s to 24h."),
-    OPT_KEY("algorithms", OPT_SET("string or list", set_algorithms), OPT_UNSET("all of these"), OPT_LIVE,
-            "Any of `RS256`, `PS256`, `ES256` and `EdDSA`."),
-    OPT_KEY("token_type", OPT_FIELD(OPT_STRING, type), OPT_UNSET("any"), OPT_LIVE,
+    OPT_KEY("refresh", OPT_FIELD(OPT_DURATION, keys.refresh), OPT_UNSET("1h, or 1m for a file"),
+            OPT_REACH(OPT_LIVE, OPT_UNRELATED), "How often the keys are fetched, from 1s to 24h."),
+    OPT_KEY("algorithms", OPT_SET("string or list", set_algorithms), OPT_UNSET("all of these"),
+            OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE), "Any of `RS256`, `PS256`, `ES256` and `EdDSA`."),
+    OPT_KEY("token_type", OPT_FIELD(OPT_STRING, type), OPT_UNSET("any"), OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
             "The `typ` that a token's header must have, such as `at+jwt`."),
-    OPT_KEY("clock_skew", OPT_FIELD(OPT_DURATION, clock_skew), OPT_UNSET("30s"), OPT_LIVE,
+    OPT_KEY("clock_skew", OPT_FIELD(OPT_DURATION, clock_skew), OPT_UNSET("30s"),
+            OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
             "How long before its `nbf` a token is accepted, up to 24h. It does not extend `exp`."),
-    OPT_KEY("console", OPT_BLOCK("block", set_console, console_block), OPT_NONE, OPT_LIVE,
-            "How the browser console signs in at this issuer."),
+    OPT_KEY("console", OPT_BLOCK("block", set_console, console_block), OPT_NONE,
+            OPT_REACH(OPT_LIVE, OPT_UNRELATED), "How the browser console signs in at this issuer."),
 };
 #undef OPT_OWNER
 static const struct opt_block issuer_block = {OPT_KEYS("oidc.issuers", issuer_keys),
@@ -387,7 +391,7 @@ static bool set_issuers(struct opt_reader *r, void *into, const struct cfg_entry
 
 static const struct opt_key keys[] = {
     OPT_KEY("issuers", OPT_BLOCK("list of blocks", set_issuers, issuer_block), OPT_UNSET("required"),
-            OPT_LIVE, "The issuers whose tokens log in."),
+            OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE), "The issuers whose tokens log in."),
 };
 const struct opt_block opt_oidc_block = {OPT_KEYS("oidc", keys), .unknown_before = "unknown field ",
                                          .unknown_after = " in oidc"};

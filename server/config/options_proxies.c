@@ -15,8 +15,8 @@ static bool set_key(struct opt_reader *r, void *into, const struct cfg_entry *e)
 }
 
 static const struct opt_key entry_keys[] = {
-    OPT_KEY("key public_key", OPT_SET("string", set_key), OPT_UNSET("required"), OPT_LIVE,
-            "The proxy's public nkey."),
+    OPT_KEY("key public_key", OPT_SET("string", set_key), OPT_UNSET("required"),
+            OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE), "The proxy's public nkey."),
 };
 static const struct opt_block entry_block = {OPT_KEYS("proxies.trusted", entry_keys),
                                              .unknown_before = "unknown field ", .unknown_after = ""};
@@ -43,7 +43,8 @@ static bool set_trusted(struct opt_reader *r, void *into, const struct cfg_entry
 }
 
 static const struct opt_key keys[] = {
-    OPT_KEY("trusted", OPT_BLOCK("list of blocks", set_trusted, entry_block), OPT_NONE, OPT_LIVE,
+    OPT_KEY("trusted", OPT_BLOCK("list of blocks", set_trusted, entry_block), OPT_NONE,
+            OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
             "The trusted proxies. Removing one closes the connections that came through it."),
 };
 const struct opt_block opt_proxies_block = {OPT_KEYS("proxies", keys), .unknown_before = "unknown field ",

@@ -1,5 +1,7 @@
 #include "server/config/options_read_private.h"
+#include "base/duration.h"
 #include "base/float_text.h"
+#include "base/letter_case.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <midge/duration.h>
@@ -194,8 +196,10 @@ const char *opt_duration_error(struct opt_reader *r, slice text, int64_t *ns)
 {
     slice unit = SLICE_EMPTY, quoted, whole;
     enum codec_duration_error e = codec_duration_read(text, ns, &unit);
-    if (e == CODEC_DURATION_OK)
+    if (e == CODEC_DURATION_OK) {
+        *ns = duration_clamp(*ns);
         return NULL;
+    }
     quoted = quote_bytes(r, text);
     if (e == CODEC_DURATION_INVALID) {
         whole = arena_printf(r->report->arena, "time: invalid duration %.*s", OPT_S(quoted));
@@ -227,7 +231,7 @@ bool opt_duration(struct opt_reader *r, const struct cfg_value *v, const char *f
         opt_misuse(r, v, field, "%s should be converted to a duration", field);
     if (!opt_integer(r, v, &seconds))
         return false;
-    *ns = (int64_t)((uint64_t)seconds * UINT64_C(1000000000));
+    *ns = duration_times(NS_PER_SECOND, seconds);
     return true;
 }
 
@@ -257,10 +261,7 @@ const char *opt_seconds(struct opt_reader *r, const struct cfg_value *v, double 
 slice opt_lower(struct opt_reader *r, slice s)
 {
     slice copy = arena_copy(r->arena, s);
-    uint8_t *p = (uint8_t *)(uintptr_t)copy.ptr;
-    for (size_t i = 0; i < copy.len; i++)
-        if (p[i] >= 'A' && p[i] <= 'Z')
-            p[i] = (uint8_t)(p[i] + ('a' - 'A'));
+    text_to_lower((uint8_t *)(uintptr_t)copy.ptr, copy.len);
     return copy;
 }
 

@@ -157,6 +157,11 @@ bool opt_read_hardening(struct opt_reader *r, void *into, const struct cfg_entry
 bool opt_read_proxy_senders(struct opt_reader *r, void *into, const struct cfg_entry *e);
 bool opt_read_dead_letter_subjects(struct opt_reader *r, void *into, const struct cfg_entry *e);
 const char *opt_check_hardening(const struct options *o);
+/* Returns the error for a name that would lose data, or NULL. */
+const char *opt_check_names(const struct options *o);
+/* Returns the warning about a name that does not work between servers, after it has counted down `skip` for
+ * as many others. Returns NULL if there are too few. */
+const char *opt_name_warning(const struct options *o, size_t *skip);
 /* Returns whether the permissions, which may be NULL, have an empty allow list, which allows everything. */
 bool opt_has_empty_list(const struct permissions_config *p);
 enum opt_urgency {

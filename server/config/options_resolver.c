@@ -82,22 +82,28 @@ struct folder {
 
 enum { KEY_TYPE, KEY_DIR, KEY_ALLOW_DELETE, KEY_HARD_DELETE, KEY_LIMIT, KEY_TTL, KEY_INTERVAL, KEY_TIMEOUT };
 static const struct opt_key keys[] = {
-    [KEY_TYPE] = OPT_KEY("type", OPT_BY_CALLER("string"), OPT_UNSET("required"), OPT_AS_PARENT,
+    [KEY_TYPE] = OPT_KEY("type", OPT_BY_CALLER("string"), OPT_UNSET("required"),
+                         OPT_REACH(OPT_AS_PARENT, OPT_UNRELATED),
                          "`full` stores every account and synchronises with the other servers. `cache` "
                          "stores those in use and requests the rest. `memory` uses `resolver_preload`."),
-    [KEY_DIR] = OPT_KEY("dir", OPT_BY_CALLER("string"), OPT_UNSET("required"), OPT_AS_PARENT,
+    [KEY_DIR] = OPT_KEY("dir", OPT_BY_CALLER("string"), OPT_UNSET("required"),
+                        OPT_REACH(OPT_AS_PARENT, OPT_UNRELATED),
                         "Directory for the JWTs, one file for each account."),
-    [KEY_ALLOW_DELETE] = OPT_KEY("allow_delete", OPT_BY_CALLER("boolean"), OPT_UNSET("`false`"),
-                                 OPT_AS_PARENT, "`full` only: accept requests to delete accounts."),
-    [KEY_HARD_DELETE] = OPT_KEY("hard_delete", OPT_BY_CALLER("boolean"), OPT_UNSET("`false`"), OPT_AS_PARENT,
+    [KEY_ALLOW_DELETE] =
+        OPT_KEY("allow_delete", OPT_BY_CALLER("boolean"), OPT_UNSET("`false`"),
+                OPT_REACH(OPT_AS_PARENT, OPT_UNRELATED), "`full` only: accept requests to delete accounts."),
+    [KEY_HARD_DELETE] = OPT_KEY("hard_delete", OPT_BY_CALLER("boolean"), OPT_UNSET("`false`"),
+                                OPT_REACH(OPT_AS_PARENT, OPT_UNRELATED),
                                 "`full` only: remove a deleted account's file instead of renaming it."),
     [KEY_LIMIT] = OPT_KEY("limit", OPT_BY_CALLER("integer"), OPT_UNSET("unlimited; 1000 for `cache`"),
-                          OPT_AS_PARENT, "Number of JWTs to store."),
-    [KEY_TTL] = OPT_KEY("ttl", OPT_BY_CALLER("duration"), OPT_NONE, OPT_AS_PARENT,
+                          OPT_REACH(OPT_AS_PARENT, OPT_UNRELATED), "Number of JWTs to store."),
+    [KEY_TTL] = OPT_KEY("ttl", OPT_BY_CALLER("duration"), OPT_NONE, OPT_REACH(OPT_AS_PARENT, OPT_UNRELATED),
                         "`cache` only: time after which a JWT is dropped."),
-    [KEY_INTERVAL] = OPT_KEY("interval", OPT_BY_CALLER("duration"), OPT_UNSET("1m"), OPT_AS_PARENT,
-                             "`full` only: time between synchronisations."),
-    [KEY_TIMEOUT] = OPT_KEY("timeout", OPT_BY_CALLER("duration"), OPT_UNSET("1.9s"), OPT_AS_PARENT,
+    [KEY_INTERVAL] =
+        OPT_KEY("interval", OPT_BY_CALLER("duration"), OPT_UNSET("1m"),
+                OPT_REACH(OPT_AS_PARENT, OPT_UNRELATED), "`full` only: time between synchronisations."),
+    [KEY_TIMEOUT] = OPT_KEY("timeout", OPT_BY_CALLER("duration"), OPT_UNSET("1.9s"),
+                            OPT_REACH(OPT_AS_PARENT, OPT_UNRELATED),
                             "Timeout of a request to other servers for an account."),
 };
 const struct opt_block opt_resolver_block = {OPT_KEYS("resolver", keys), .exact_case = true};

@@ -103,19 +103,20 @@ static bool set_rate_limit(struct opt_reader *r, void *into, const struct cfg_en
 
 #define OPT_OWNER struct user_config
 static const struct opt_key user_keys[] = {
-    OPT_KEY("user username", OPT_FIELD(OPT_STRING, user), OPT_NONE, OPT_LIVE,
+    OPT_KEY("user username", OPT_FIELD(OPT_STRING, user), OPT_NONE, OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
             "User name. With `verify_and_map`, a name from the client's certificate."),
-    OPT_KEY("password pass", OPT_FIELD(OPT_SECRET, password), OPT_NONE, OPT_LIVE,
+    OPT_KEY("password pass", OPT_FIELD(OPT_SECRET, password), OPT_NONE, OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
             "Password, in plain text or as a bcrypt hash."),
-    OPT_KEY("nkey", OPT_FIELD(OPT_STRING, nkey), OPT_NONE, OPT_LIVE,
+    OPT_KEY("nkey", OPT_FIELD(OPT_STRING, nkey), OPT_NONE, OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
             "Public user nkey, instead of a name and password."),
     OPT_KEY("permissions permission authorization", OPT_BLOCK("block", set_permissions, opt_permission_block),
             OPT_UNSET("the default permissions"), OPT_LIVE, "What the user may publish and subscribe to."),
     OPT_KEY("allowed_connection_types connection_types clients",
-            OPT_SET("string or list", opt_read_connection_types), OPT_UNSET("all"), OPT_LIVE,
+            OPT_SET("string or list", opt_read_connection_types), OPT_UNSET("all"),
+            OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
             "Any of `STANDARD`, `WEBSOCKET`, `LEAFNODE`, `LEAFNODE_WS`, `MQTT`, `MQTT_WS` and `IN_PROCESS`."),
-    OPT_KEY("proxy_required", OPT_FIELD(OPT_BOOL, proxy_required), OPT_NONE, OPT_LIVE,
-            "Accept this user only through a trusted proxy."),
+    OPT_KEY("proxy_required", OPT_FIELD(OPT_BOOL, proxy_required), OPT_NONE,
+            OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE), "Accept this user only through a trusted proxy."),
     OPT_KEY("rate_limit", OPT_BLOCK("block", set_rate_limit, opt_rate_limit_block), OPT_UNSET("the server's"),
             OPT_LIVE, "midge only. What the user's connections on this server may publish together."),
 };

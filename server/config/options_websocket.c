@@ -1,6 +1,7 @@
 /* websocket { ... } */
 #include "server/config/options_listener_private.h"
 
+#include "base/duration.h"
 #include "websocket/handshake.h"
 #include <strings.h>
 
@@ -37,7 +38,7 @@ static bool set_handshake_timeout(struct opt_reader *r, void *into, const struct
     const struct cfg_value *v = e->value;
     const char *wrong = NULL;
     if (v->type == CFG_INTEGER)
-        *to = v->integer > INT64_MAX / SECOND ? INT64_MAX : v->integer * SECOND;
+        *to = duration_times(NS_PER_SECOND, v->integer);
     else if (v->type == CFG_STRING)
         wrong = opt_duration_error(r, v->string, to);
     else
@@ -80,7 +81,8 @@ static const struct opt_key keys[] = {
             "Interface for WebSocket clients."),
     OPT_KEY("port", OPT_FIELD(OPT_INT, l.port), OPT_UNSET("off"), OPT_RESTART_CUSTOM,
             "Port for WebSocket clients. -1 picks a free port."),
-    OPT_KEY("tls", OPT_BLOCK("block", opt_set_tls, opt_tls_block), OPT_NONE, OPT_PARTLY,
+    OPT_KEY("tls", OPT_BLOCK("block", opt_set_tls, opt_tls_block), OPT_NONE,
+            OPT_REACH(OPT_PARTLY, OPT_MAY_CLOSE),
             "TLS for this listener, required unless `no_tls` is set. A reload reads the certificates again, "
             "but cannot turn TLS on or off."),
     OPT_KEY("no_tls", OPT_FIELD(OPT_BOOL, no_tls), OPT_NONE, OPT_RESTART("Websocket"),

@@ -161,6 +161,7 @@ const char *options_check(const struct options *o)
         check_domain,       opt_check_gateway,    check_cluster,
         opt_check_mqtt,     check_jetstream,      opt_check_websocket,
         check_ocsp,         check_http_login,     opt_check_hardening,
+        opt_check_names,
     };
     const char *text = NULL;
     for (size_t i = 0; i < sizeof checks / sizeof checks[0] && text == NULL; i++)

@@ -2,6 +2,8 @@
 #include "server/monitor/metrics_private.h"
 
 #include "base/float_text.h"
+#include "codec/utf8.h"
+#include <stdio.h>
 
 /* Prometheus reserves these endings for counters and histograms. */
 static bool has_reserved_suffix(const char *name)
@@ -17,14 +19,21 @@ void metrics_declare(const struct metrics *m, const char *name, const char *help
         text_printf(m->text, "# TYPE %s_%s gauge\n", m->prefix, name);
 }
 
+/* Prometheus refuses a page that is not UTF-8, so a byte that is no character becomes the text \xNN. */
 static void put_quoted(struct codec_out *out, slice s)
 {
     codec_out_byte(out, '"');
-    for (size_t i = 0; i < s.len; i++) {
-        char c = (char)s.ptr[i];
+    for (size_t i = 0, len; i < s.len; i += len) {
+        uint32_t c;
+        char invalid[8];
+        len = utf8_decode(slice_from(s, i), &c);
         if (c == '\\' || c == '"' || c == '\n')
             codec_out_byte(out, '\\');
-        codec_out_put(out, c == '\n' ? SLICE_LIT("n") : slice_make(&s.ptr[i], 1));
+        if (len == 1 && s.ptr[i] >= 0x80)
+            codec_out_put(
+                out, slice_make(invalid, (size_t)snprintf(invalid, sizeof invalid, "\\\\x%02x", s.ptr[i])));
+        else
+            codec_out_put(out, c == '\n' ? SLICE_LIT("n") : slice_make(&s.ptr[i], len));
     }
     codec_out_byte(out, '"');
 }

@@ -1,6 +1,7 @@
 #include "server/ocsp/ocsp_private.h"
 
 #include "account/certmap.h"
+#include "base/duration.h"
 #include "fabric/gateway/gateways.h"
 #include "fabric/leaf/leaf_nodes.h"
 #include <midge/base64.h>
@@ -193,7 +194,7 @@ void ocsp_commit(struct ocsp *o, const struct options *in_force)
         return;
     bool on = asks_anybody(in_force);
     ocsp_cache_use(o->cache, on ? &in_force->ocsp_cache : NULL);
-    atomic_store(&o->save_ns, in_force->ocsp_cache.save_s * NS_PER_S);
+    atomic_store(&o->save_ns, duration_times(NS_PER_SECOND, in_force->ocsp_cache.save_s));
     if (on)
         log_inf(o->log, "OCSP peer cache online, type [%s]", in_force->ocsp_cache.none ? "none" : "local");
 }

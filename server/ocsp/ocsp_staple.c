@@ -1,6 +1,7 @@
 /* The server's own certificate: its status is got when a context is made, and renewed at half its time. */
 #include "server/ocsp/ocsp_private.h"
 
+#include "base/duration.h"
 #include "net/pem.h"
 
 #include "base/make_path.h"
@@ -209,7 +210,7 @@ static bool fetch(struct staple_watch *w)
 static int64_t wait_of(const struct staple_watch *w)
 {
     int64_t left = w->answer.until - unix_now(w);
-    return (w->answer.until == 0 ? UNSAID_S : left < 0 ? PAST_S : left / 2 + 1) * NS_PER_S;
+    return duration_times(NS_PER_SECOND, w->answer.until == 0 ? UNSAID_S : left < 0 ? PAST_S : left / 2 + 1);
 }
 
 /* What came of looking; `how`: "Found" or "Received". */

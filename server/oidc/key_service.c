@@ -24,7 +24,8 @@ struct ring {
     int64_t pause;       /* after the last failure; 0 after a success */
     uint64_t fetches;
     bool fetching;
-    atomic_bool dropped; /* It has left the list, or the server stops. */
+    bool has_inherited_keys; /* A reload has checked the open connections against the keys of before it. */
+    atomic_bool dropped;     /* It has left the list, or the server stops. */
     char problem[OIDC_ERROR_MAX];
     struct oidc_keys *fetched; /* the job's, as is `error` */
     char error[OIDC_ERROR_MAX];
@@ -34,6 +35,8 @@ struct service {
     struct oidc_key_source source;
     struct env *env;
     struct log *log;
+    void (*keys_changed)(void *ctx);
+    void *ctx;
     pthread_mutex_t lock;
     struct ring *rings;
     struct net_loop *loop; /* NULL before the start and after the stop */
@@ -145,10 +148,15 @@ static void fetch_done(void *ctx)
     struct ring *r = ctx;
     struct service *s = r->service;
     pthread_mutex_lock(&s->lock);
+    bool changed = false;
     r->fetching = false;
     if (atomic_load(&r->dropped)) {
         free_ring(r);
     } else {
+        if (r->has_inherited_keys && r->fetched != NULL) {
+            changed = oidc_keys_fingerprint(r->fetched) != oidc_keys_fingerprint(r->keys);
+            r->has_inherited_keys = false;
+        }
         take_result(r, r->fetched, r->error);
         r->fetched = NULL;
     }
@@ -157,6 +165,8 @@ static void fetch_done(void *ctx)
     if (loop != NULL) {
         net_enter(loop);
         advance(s);
+        if (changed)
+            s->keys_changed(s->ctx);
     }
 }
 
@@ -258,12 +268,17 @@ static bool renew(struct oidc_key_source *source, const struct oidc_issuer *issu
 
 /* ---- the control thread ---- */
 
-struct oidc_key_source *oidc_service_new(struct env *env, struct log *log)
+struct oidc_key_source *oidc_service_new(struct env *env, struct log *log, void (*keys_changed)(void *ctx),
+                                         void *ctx)
 {
     struct service *s = malloc(sizeof *s);
     if (s == NULL)
         return NULL;
-    *s = (struct service){.source = {.keys = keys_of, .renew = renew}, .env = env, .log = log};
+    *s = (struct service){.source = {.keys = keys_of, .renew = renew},
+                          .env = env,
+                          .log = log,
+                          .keys_changed = keys_changed,
+                          .ctx = ctx};
     pthread_mutex_init(&s->lock, NULL);
     return &s->source;
 }
@@ -310,6 +325,7 @@ void oidc_service_configure(struct oidc_key_source *service, const struct oidc_c
         if (old == NULL || r->keys != NULL)
             continue;
         r->keys = oidc_keys_ref(old->keys);
+        r->has_inherited_keys = r->keys != NULL;
         r->fetches = old->fetches;
         memcpy(r->problem, old->problem, sizeof r->problem);
     }

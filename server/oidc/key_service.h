@@ -16,8 +16,10 @@
 #include "base/log.h"
 #include "net/loop.h"
 
-/* Returns NULL on allocation failure. */
-struct oidc_key_source *oidc_service_new(struct env *env, struct log *log);
+/* The first loop calls `keys_changed` if the first fetch after a reload brings other keys than the reload has
+ * kept. Returns NULL on allocation failure. */
+struct oidc_key_source *oidc_service_new(struct env *env, struct log *log, void (*keys_changed)(void *ctx),
+                                         void *ctx);
 /* Frees the service after the loops have ended. NULL is allowed. */
 void oidc_service_free(struct oidc_key_source *service);
 

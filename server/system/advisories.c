@@ -56,10 +56,8 @@ static void put_event(struct server_info *s, struct delivery *d, const struct cl
 static void tell(struct server_info *s, struct delivery *d, struct account *to, const char *before,
                  slice name, const char *after, const struct client_report *r)
 {
-    struct codec_out subject = {.grow = delivery_text_grow}, json = {.grow = delivery_text_grow};
-    codec_out_put(&subject, slice_str(before));
-    codec_out_put(&subject, name);
-    codec_out_put(&subject, slice_str(after));
+    struct codec_out subject = system_account_subject(before, name, after),
+                     json = {.grow = delivery_text_grow};
     if (codec_out_ok(&subject) && event_is_wanted(d, to, codec_out_slice(&subject))) {
         put_event(s, d, r, &json);
         event_send(d, to, codec_out_slice(&subject), &json);
@@ -71,12 +69,10 @@ static void tell(struct server_info *s, struct delivery *d, struct account *to, 
 /* For the servers of other clusters: they tell each other what the account wants from here on. */
 static void tell_of_leaf(struct server_info *s, struct delivery *d, struct account *to, slice account)
 {
-    struct codec_out subject = {.grow = delivery_text_grow}, json = {.grow = delivery_text_grow};
+    struct codec_out subject = system_account_subject("$SYS.ACCOUNT.", account, ".LEAFNODE.CONNECT");
+    struct codec_out json = {.grow = delivery_text_grow};
     struct codec_json_writer w = codec_json_writer_on(&json);
     const struct options *o = settings_options(client_settings(s->host));
-    codec_out_put(&subject, SLICE_LIT("$SYS.ACCOUNT."));
-    codec_out_put(&subject, account);
-    codec_out_put(&subject, SLICE_LIT(".LEAFNODE.CONNECT"));
     if (o->gateway.name.len > 0 && codec_out_ok(&subject) &&
         event_is_wanted(d, to, codec_out_slice(&subject))) {
         codec_json_object(&w);

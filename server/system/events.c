@@ -1,6 +1,8 @@
 /* Events about accounts and the server: docs/spec/monitoring-events.md 19. */
 #include "server/system/system_private.h"
 
+#include "base/json_alloc.h"
+#include "base/name_escape.h"
 #include "delivery/event.h"
 #include "server/monitor/view_request.h"
 #include "server/config/options.h"
@@ -14,6 +16,15 @@
 #define PAUSE INT64_C(1000000)     /* between two turns of that */
 
 enum { ACCOUNTS_A_TURN = 64 };
+
+struct codec_out system_account_subject(const char *prefix, slice account, const char *suffix)
+{
+    struct codec_out subject = {.grow = delivery_text_grow};
+    codec_out_put(&subject, slice_str(prefix));
+    name_put(&subject, account, NAME_IN_SUBJECT);
+    codec_out_put(&subject, slice_str(suffix));
+    return subject;
+}
 
 /* ---- how many connections an account has ---- */
 
@@ -37,30 +48,33 @@ static void send_connections(struct server_info *info, struct delivery *d, const
 static void ask_others(struct server_info *info, struct delivery *d, struct account *system,
                        const struct account *about)
 {
-    char subject[SYSTEM_SUBJECT_MAX], inbox[SYSTEM_SUBJECT_MAX];
+    char inbox[SYSTEM_SUBJECT_MAX];
+    struct codec_out subject = system_account_subject("$SYS.REQ.ACCOUNT.", about->name, ".CONNS");
     struct codec_out out = {.grow = delivery_text_grow};
     struct codec_json_writer w = codec_json_writer_on(&out);
     struct origin from = {.from = FROM_INTERNAL, .no_echo = true};
-    int len = snprintf(subject, sizeof subject, "$SYS.REQ.ACCOUNT.%.*s.CONNS", LOG_SLICE(about->name));
     snprintf(inbox, sizeof inbox, "$SYS._INBOX_.%s", info->identity->id);
     codec_json_object(&w);
     server_info_put(info, &w);
-    codec_json_put_string(&w, "acc", about->name);
+    if (name_fits(about->name,
+                  NAME_IN_SUBJECT)) /* The Go server logs a name that differs from the subject. */
+        codec_json_put_string(&w, "acc", about->name);
     codec_json_object_end(&w);
-    if (len < (int)sizeof subject && codec_out_ok(&out)) {
+    if (codec_out_ok(&subject) && codec_out_ok(&out)) {
         struct message m = {
-            .subject = slice_str(subject), .reply = slice_str(inbox), .data = codec_out_slice(&out)};
+            .subject = codec_out_slice(&subject), .reply = slice_str(inbox), .data = codec_out_slice(&out)};
         struct message_sizes sizes;
         message_sizes(&m, &sizes);
         delivery_publish(d, &from, system, &m);
     }
+    free(subject.ptr);
     free(out.ptr);
 }
 
 void system_publish_connections(struct server_info *info, struct delivery *d, struct account *about)
 {
-    static const char *const forms[] = {"$SYS.SERVER.ACCOUNT.%.*s.CONNS", "$SYS.ACCOUNT.%.*s.SERVER.CONNS"};
-    char subject[SYSTEM_SUBJECT_MAX];
+    static const char *const forms[][2] = {{"$SYS.SERVER.ACCOUNT.", ".CONNS"},
+                                           {"$SYS.ACCOUNT.", ".SERVER.CONNS"}};
     struct event_head head;
     struct account *system = accounts_system(accounts_now(&info->host->accounts));
     if (system == NULL || slice_eq_str(about->name, ACCOUNT_GLOBAL))
@@ -71,9 +85,10 @@ void system_publish_connections(struct server_info *info, struct delivery *d, st
         ask_others(info, d, system, about);
     event_head_make(d, &head);
     for (int i = 0; i < 2; i++) {
-        int len = snprintf(subject, sizeof subject, forms[i], LOG_SLICE(about->name));
-        if (len < (int)sizeof subject)
-            send_connections(info, d, &head, system, slice_make(subject, (size_t)len), about);
+        struct codec_out subject = system_account_subject(forms[i][0], about->name, forms[i][1]);
+        if (codec_out_ok(&subject))
+            send_connections(info, d, &head, system, codec_out_slice(&subject), about);
+        free(subject.ptr);
     }
 }
 
@@ -82,6 +97,8 @@ void system_accounts_changed(struct system *s)
     const struct accounts *all = accounts_now(&s->config.host->accounts);
     const struct account *a;
     uint64_t seen = s->newest_account;
+    if (s->account != NULL && !system_serve_dotted_names(s))
+        log_err(s->config.host->log, "out of memory for the system account's subscriptions");
     if (s->account == NULL || !s->config.others || accounts_trust(all) == NULL)
         return;
     for (size_t i = 0; (a = accounts_at(all, i)) != NULL; i++) {
@@ -124,19 +141,21 @@ static bool names_account(struct system *s, slice body, slice account)
         CODEC_JSON_FIELD(struct named, account, "acc", CODEC_JSON_T_STRING, 0)};
     static const struct codec_json_table table =
         CODEC_JSON_TABLE("server.accNumConnsReq", struct named, rows);
-    struct codec_json_options how = {.borrow = true};
     struct codec_json_error why;
     char text[CODEC_JSON_ERROR_MAX];
-    if (body.len > 0 && !codec_json_read(&table, &named, body, &how, &why)) {
+    if (body.len == 0)
+        return true;
+    void *memory = json_read_alloc(&table, &named, body, (struct codec_json_options){.borrow = true}, &why);
+    if (memory == NULL) {
         codec_json_error_text(&why, body, text);
         log_err(s->config.host->log, "Error unmarshalling account connections request message: %s", text);
         return false;
     }
-    if (!slice_eq(named.account, account)) {
+    bool same = slice_eq(named.account, account);
+    free(memory);
+    if (!same)
         log_err(s->config.host->log, "Error unmarshalled account does not match subject");
-        return false;
-    }
-    return true;
+    return same;
 }
 
 void system_connections(struct system *s, const struct internal_msg *l, slice account)

@@ -1,6 +1,7 @@
 /* Filters of requests to all servers: docs/spec/monitoring-events.md 20.3. */
 #include "server/system/system_private.h"
 
+#include "base/letter_case.h"
 #include "client/urls.h"
 #include "server/config/options.h"
 
@@ -35,7 +36,7 @@ static bool fits(slice wanted, slice have, bool exact)
 static bool has_tag(const struct options *o, slice tag)
 {
     for (size_t i = 0; i < o->tags.count; i++) {
-        if (slice_eq(o->tags.items[i], tag))
+        if (text_equal_lower(o->tags.items[i], tag))
             return true;
     }
     return false;

@@ -1,5 +1,6 @@
 /* Requests that the views of monitoring answer. */
 #include "server/system/system_private.h"
+#include <stdlib.h>
 
 static const struct question {
     const char *name;
@@ -100,8 +101,7 @@ static void ask(struct system *s, const struct internal_msg *l, const struct que
 /* Who a server is, without the envelope. */
 static void answer_id(struct system *s, const struct internal_msg *l)
 {
-    char room[1024];
-    struct codec_out out = codec_out_on(room, sizeof room);
+    struct codec_out out = {.grow = delivery_text_grow};
     struct codec_json_writer w = codec_json_writer_on(&out);
     const struct client_settings *settings = client_settings(s->config.host);
     codec_json_object(&w);
@@ -111,6 +111,7 @@ static void answer_id(struct system *s, const struct internal_msg *l)
     codec_json_object_end(&w);
     if (codec_out_ok(&out) && l->reply.len > 0)
         system_send(s, s->delivery, s->account, l->reply, SLICE_EMPTY, codec_out_slice(&out));
+    free(out.ptr);
 }
 
 static const struct question *find_question(slice name, bool about_account)
@@ -140,6 +141,6 @@ bool system_monitor_request(struct system *s, const struct internal_msg *l, slic
     if (is_id(name, about_account))
         answer_id(s, l);
     else if (q != NULL)
-        ask(s, l, q, q->view == MONITOR_ACCSTATZ && slice_eq_str(account, "PING") ? SLICE_EMPTY : account);
+        ask(s, l, q, account);
     return q != NULL || is_id(name, about_account);
 }

@@ -1,7 +1,9 @@
 /* An account's limits hold for all servers together, so each tells the others how many connections it has. */
 #include "server/evict.h"
+#include "base/json_alloc.h"
 #include "server/config/options.h"
 #include "server/system/system_private.h"
+#include <stdlib.h>
 
 #define SILENCE INT64_C(75000000000) /* ns: they tell every 30 s while there are some */
 
@@ -48,32 +50,37 @@ static bool is_worth_loading(const struct system *s, const struct told *t)
            (o->gateway.name.len == 0 || slice_eq(t->server.cluster, o->gateway.name));
 }
 
-void remote_connections_update(struct system *s, const struct internal_msg *l)
+static void take_counts(struct system *s, const struct internal_msg *l, const struct told *t)
 {
-    struct told t = {.clients = 0};
-    struct codec_json_options how = {.borrow = true};
-    struct codec_json_error why;
-    if (!codec_json_read(&table, &t, l->data, &how, &why) || t.clients < 0 || t.leafnodes < 0) {
-        char text[CODEC_JSON_ERROR_MAX] = "a number is below 0";
-        if (t.clients >= 0 && t.leafnodes >= 0)
-            codec_json_error_text(&why, l->data, text);
-        log_err(s->config.host->log, "Error unmarshalling account connection event message: %s", text);
-        return;
-    }
-    if (slice_eq_str(t.server.id, s->config.info->identity->id))
+    if (slice_eq_str(t->server.id, s->config.info->identity->id))
         return;
     const struct accounts_ref *accounts = &s->config.host->accounts;
-    struct account *a = is_worth_loading(s, &t) ? accounts_lookup(accounts, t.account)
-                                                : accounts_find(accounts_now(accounts), t.account);
+    struct account *a = is_worth_loading(s, t) ? accounts_lookup(accounts, t->account)
+                                               : accounts_find(accounts_now(accounts), t->account);
     if (a == NULL)
         return; /* system_accounts_changed asks again when it is loaded */
-    account_set_place(a, t.server.id, t.clients, t.leafnodes, s->loop->now);
+    account_set_place(a, t->server.id, t->clients, t->leafnodes, s->loop->now);
     if (!evict_is_due(a))
         return;
     if (slice_starts(l->subject, SLICE_LIT("$SYS._INBOX_."))) /* we asked: the newcomer is ours */
         evict_account(s->config.host, a);
     else if (s->grace.slot == 0)
         net_arm(s->loop, &s->grace, s->loop->now + GRACE, on_grace_over, s);
+}
+
+void remote_connections_update(struct system *s, const struct internal_msg *l)
+{
+    char text[CODEC_JSON_ERROR_MAX] = "a number is below 0";
+    struct told t = {.clients = 0};
+    struct codec_json_error why;
+    void *memory = json_read_alloc(&table, &t, l->data, (struct codec_json_options){.borrow = true}, &why);
+    if (memory == NULL)
+        codec_json_error_text(&why, l->data, text);
+    if (memory == NULL || t.clients < 0 || t.leafnodes < 0)
+        log_err(s->config.host->log, "Error unmarshalling account connection event message: %s", text);
+    else
+        take_counts(s, l, &t);
+    free(memory);
 }
 
 /* $SYS.SERVER.<id>.SHUTDOWN */

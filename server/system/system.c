@@ -1,6 +1,7 @@
 #include "server/system/system_private.h"
 
 #include "base/container_of.h"
+#include "base/name_escape.h"
 #include "delivery/import.h"
 #include "delivery/latency_remote.h"
 #include "jetstream/raft_groups/peers.h"
@@ -10,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#define ACCOUNT_REQUESTS   "$SYS.REQ.ACCOUNT."
 #define REQUESTS_MAX       4096
 #define REQUESTS_MAX_BYTES ((size_t)64 << 20)
 #define PACKED_AT_ONCE     ((size_t)32 << 10) /* a fraction of a millisecond */
@@ -59,14 +61,28 @@ static void on_server_request(struct system *s, const struct internal_msg *l)
         system_control(s, l, name);
 }
 
+static slice last_token(slice subject)
+{
+    size_t at = subject.len;
+    while (at > 0 && subject.ptr[at - 1] != '.')
+        at--;
+    return slice_from(subject, at);
+}
+
 /* $SYS.REQ.ACCOUNT.<account or PING>.<what> */
 static void on_account_request(struct system *s, const struct internal_msg *l)
 {
-    slice account = token(l->subject, 3), name = token(l->subject, 4);
+    struct codec_out room = {.grow = delivery_text_grow};
+    slice name = last_token(l->subject), text = slice_from(l->subject, strlen(ACCOUNT_REQUESTS));
+    text.len -= name.len + 1;
+    slice account = accounts_name_in_subject(accounts_now(&s->config.host->accounts), text, &room);
     if (slice_eq_str(name, "CONNS"))
         system_connections(s, l, account);
+    else if (slice_eq_str(name, "STATZ") && slice_eq_str(text, "PING"))
+        system_monitor_request(s, l, name, SLICE_EMPTY);
     else
         system_monitor_request(s, l, name, account);
+    free(room.ptr);
 }
 
 static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
@@ -93,10 +109,13 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
 static bool is_known(const struct message *m)
 {
     slice whom = token(m->subject, 3), name = token(m->subject, 4);
+    slice last = last_token(m->subject);
+    if (slice_starts(m->subject, SLICE_LIT("$SYS.SERVER.ACCOUNT.")))
+        return slice_eq_str(last, "CONNS");
     if (name.len == 0 || !slice_starts(m->subject, SLICE_LIT("$SYS.REQ.")))
         return true;
-    if (slice_starts(m->subject, SLICE_LIT("$SYS.REQ.ACCOUNT.")))
-        return slice_eq_str(name, "CONNS") || system_is_monitor_request(name, true);
+    if (slice_starts(m->subject, SLICE_LIT(ACCOUNT_REQUESTS)))
+        return slice_eq_str(last, "CONNS") || system_is_monitor_request(last, true);
     return slice_eq_str(name, "STATSZ") || system_is_monitor_request(name, false) ||
            (!slice_eq_str(whom, "PING") &&
             (system_is_control(name) || slice_eq_str(name, JS_PEER_PENDING_REQUEST)));
@@ -317,6 +336,26 @@ static bool subscribe(struct system *s)
     return true;
 }
 
+/* Other servers see these subscriptions, so a server without such accounts keeps those of the Go server. The
+ * accounts of operator mode are named by their keys. */
+bool system_serve_dotted_names(struct system *s)
+{
+    const struct accounts *all = accounts_now(&s->config.host->accounts);
+    const struct account *a;
+    bool any = false;
+    for (size_t i = 0; !any && accounts_trust(all) == NULL && (a = accounts_at(all, i)) != NULL; i++)
+        any = name_fits(a->name, NAME_IN_SUBJECT) && !name_fits(a->name, NAME_AS_TOKEN);
+    if (!any)
+        return true;
+    if (s->dotted[0] == NULL)
+        s->dotted[0] = internal_sub_subscribe(&s->box, s->account, SLICE_LIT(ACCOUNT_REQUESTS "*.*.>"),
+                                              SLICE_EMPTY, TAG_ACCOUNT);
+    if (s->dotted[1] == NULL && s->config.others)
+        s->dotted[1] = internal_sub_subscribe(&s->box, s->account, SLICE_LIT("$SYS.SERVER.ACCOUNT.*.*.>"),
+                                              SLICE_EMPTY, TAG_CONNECTIONS);
+    return s->dotted[0] != NULL && (s->dotted[1] != NULL || !s->config.others);
+}
+
 bool system_start(struct system *s)
 {
     struct client_host *h = s->config.host;
@@ -329,7 +368,7 @@ bool system_start(struct system *s)
     internal_sub_init(&s->box, s->delivery, REQUESTS_MAX, REQUESTS_MAX_BYTES, on_internal_msg);
     s->box.wants = is_known;
     monitor_requests(s->config.monitor, &s->box.mail);
-    bool ok = subscribe(s) && serve_monitor(s);
+    bool ok = subscribe(s) && system_serve_dotted_names(s) && serve_monitor(s);
     if (!ok)
         log_at(h->log, LOG_FTL, "out of memory for the system account's subscriptions");
     statsz_begin(s);
@@ -352,6 +391,10 @@ void system_stop(struct system *s)
     for (int i = 0; i < SYSTEM_SUBS; i++) {
         if (s->subs[i] != NULL)
             internal_sub_unsubscribe(&s->box, s->account, s->subs[i]);
+    }
+    for (int i = 0; i < 2; i++) {
+        if (s->dotted[i] != NULL)
+            internal_sub_unsubscribe(&s->box, s->account, s->dotted[i]);
     }
     monitor_peer_requests(s->config.monitor, NULL, NULL);
     if (s->replies != NULL)

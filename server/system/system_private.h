@@ -23,6 +23,7 @@ struct system {
     struct delivery *delivery;
     struct account *account; /* the system account, a reference; NULL: there is none */
     struct sub *subs[SYSTEM_SUBS];
+    struct sub *dotted[2];   /* for accounts with a dot in their name; NULL until there is one */
     struct sub *replies;     /* to the monitor's requests; NULL: it sends none */
     uint64_t newest_account; /* the highest id that system_accounts_changed has seen */
     struct net_timer grace;  /* until accounts over their limits lose connections */
@@ -30,6 +31,10 @@ struct system {
     int64_t statsz_wait; /* ns until the next STATSZ event */
     size_t next_account; /* the account whose connection counts are published next */
 };
+
+/* Subscribes to the requests and events whose account has several tokens, if there is such an account.
+ * Returns false on allocation failure. */
+bool system_serve_dotted_names(struct system *s);
 
 /* The response to a request, which may be completed later. */
 struct pending_response {

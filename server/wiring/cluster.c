@@ -1,6 +1,7 @@
 #include "server/wiring/cluster.h"
 
 #include "base/arena.h"
+#include "base/size.h"
 #include "client/host.h"
 #include "jetstream/node/node.h"
 #include "net/addr.h"
@@ -79,29 +80,28 @@ static struct codec_json_strings all_addresses(uint16_t port, struct arena *a)
     return urls;
 }
 
-struct codec_json_strings server_client_urls(const struct options *o, uint16_t port, struct arena *a)
+static struct codec_json_strings listener_urls(slice host, int port, slice advertised, struct arena *a)
 {
     struct codec_json_strings urls = {.items = arena_array(a, 1, sizeof *urls.items), .count = 1};
-    slice host = o->host;
     int64_t at = port;
     if (urls.items == NULL || port == 0) /* An embedded server may have no port for clients. */
         return (struct codec_json_strings){0};
-    if (o->client_advertise.len > 0)
-        options_advertise(o, port, &host, &at);
+    if (advertised.len > 0)
+        options_advertise(&(struct options){.arena = a, .client_advertise = advertised}, port, &host, &at);
     else if (is_any(host))
-        return all_addresses(port, a);
+        return all_addresses((uint16_t)port, a);
     urls.items[0] = url_text(a, host, at);
     return urls;
 }
 
-struct codec_json_strings server_websocket_urls(const struct options *o, uint16_t port)
+struct client_places server_client_urls(const struct options *o, int port, int websocket_port,
+                                        struct arena *a)
 {
-    struct options its = *o;
-    if (port == 0 || o->websocket.by_flag) /* Other servers' clients cannot reach the port of --console. */
-        return (struct codec_json_strings){0};
-    its.host = o->websocket.l.host;
-    its.client_advertise = o->websocket.advertise;
-    return server_client_urls(&its, port, o->arena);
+    const struct opt_websocket *w = &o->websocket;
+    /* Other servers' clients cannot reach the port of --console. */
+    return (struct client_places){
+        .plain = listener_urls(o->host, port, o->client_advertise, a),
+        .websocket = listener_urls(w->l.host, w->by_flag ? 0 : websocket_port, w->advertise, a)};
 }
 
 slice server_reachable_host(slice host, struct arena *a)
@@ -170,23 +170,19 @@ static struct peer_login login_of(const struct options *o, struct arena *a)
 
 static unsigned pool_size(const struct opt_cluster *c)
 {
-    return c->pool_size == 0 ? POOL_SIZE : c->pool_size > 0 ? (unsigned)c->pool_size : 0;
+    return c->pool_size == 0 ? POOL_SIZE : count_clamp(c->pool_size);
 }
 
-/* Who connects by TLS has its handshake's time, too. */
-/* `tls`: a new context, or NULL when there is one already. */
-static bool turn_tls(struct fabric *f, const struct opt_cluster *c, struct net_tls_context *tls)
+/* `tls` is a new context, or NULL if the routes have one already. */
+static bool follow_tls(struct fabric *f, const struct opt_cluster *c, struct net_tls_context *tls)
 {
-    struct link_params params = {.tls = tls, .auth_timeout = peer_auth_timeout(c->auth_timeout_s, c->tls)};
-    if (c->tls == NULL) { /* the next reload was faster */
+    if (c->tls == NULL) { /* A later reload may have turned TLS off again. */
         net_tls_context_drop(tls);
-        params.tls = tls = NULL;
+        return fabric_set_tls(f, NULL, SLICE_EMPTY);
     }
-    if (tls == NULL && (c->tls != NULL || fabric_tls(f) == NULL))
-        return true;
-    if (tls != NULL)
-        params.tls_name = first_name(c);
-    return fabric_set_tls(f, &params);
+    if (tls == NULL && fabric_tls(f) != NULL)
+        tls = net_tls_context_ref(fabric_tls(f));
+    return tls == NULL || fabric_set_tls(f, tls, first_name(c));
 }
 
 /* Where other servers find this one: what `advertise` says takes the place of the address that it listens on.
@@ -210,11 +206,11 @@ static bool move(struct fabric *f, const struct options *o, struct arena *a)
 
 static unsigned retries(const struct opt_cluster *c)
 {
-    return c->connect_retries > 0 ? (unsigned)c->connect_retries : 0;
+    return count_clamp(c->connect_retries);
 }
 
-void server_cluster_reload(struct fabric *f, const struct options *o, struct net_tls_context *tls,
-                           struct log *log)
+void server_cluster_reload(struct fabric *f, const struct options *o, const struct client_places *urls,
+                           struct net_tls_context *tls, struct log *log)
 {
     const struct opt_cluster *c = &o->cluster;
     const struct permissions_config *p = c->permissions;
@@ -234,9 +230,10 @@ void server_cluster_reload(struct fabric *f, const struct options *o, struct net
     fabric_set_cluster(f, c->name);
     if (!fabric_set_pool(f, pool_size(c), c->accounts.items, c->accounts.count))
         log_err(log, "out of memory: routes keep their old pool and accounts");
-    if (!turn_tls(f, c, tls))
+    if (!follow_tls(f, c, tls))
         log_err(log, "out of memory: routes keep their old TLS settings");
-    fabric_set_advertise(f, !c->no_advertise);
+    if (urls == NULL || !fabric_set_client_urls(f, urls, !c->no_advertise))
+        log_err(log, "out of memory: clients and routes keep this server's old addresses");
     fabric_set_dialling(f, c->connect_backoff, retries(c));
     fabric_renew_routes(f); /* other keys may be pinned */
     fabric_set_urls(f, c->routes, c->route_count);
@@ -268,7 +265,7 @@ struct fabric *server_cluster_open(const struct options *o, struct client_host *
     const struct opt_cluster *c = &o->cluster;
     const struct client_settings *settings = client_settings(h);
     struct fabric_options fo = {
-        .params = peer_terms(h, PEER_ROUTES, peer_auth_timeout(c->auth_timeout_s, c->tls)),
+        .params = peer_terms(h, PEER_ROUTES),
         .host = c->port != 0 ? (const char *)c->host.ptr : NULL,
         .port = c->port < 0 ? 0 : (uint16_t)c->port,
         .urls = c->routes,
@@ -291,8 +288,6 @@ struct fabric *server_cluster_open(const struct options *o, struct client_host *
                  .go = settings->info.go,
                  .host = c->host,
                  .headers = true,
-                 .max_payload = o->max_payload,
-                 .jetstream = o->jetstream.enabled,
                  .domain = o->jetstream.domain,
                  .lnoc = true,
                  .lnocu = true,

@@ -20,15 +20,15 @@ struct fabric *server_cluster_open(const struct options *o, struct client_host *
                                    char err[SETTINGS_ERROR_MAX]);
 
 /* [first loop] Applies the cluster options that a reload may change, and logs failures. `tls` is the context
- * for routes that had none until now, or NULL; its reference is taken over. */
-void server_cluster_reload(struct fabric *f, const struct options *o, struct net_tls_context *tls,
-                           struct log *log);
+ * for routes that had none until now, or NULL; its reference is taken over. `urls` is NULL after an
+ * allocation failure. */
+void server_cluster_reload(struct fabric *f, const struct options *o, const struct client_places *urls,
+                           struct net_tls_context *tls, struct log *log);
 
-/* Returns the "host:port" addresses at which clients reach this server, which listens on `port`. They live in
- * the arena, which the calling thread must own. The list is empty if `port` is 0. */
-struct codec_json_strings server_client_urls(const struct options *o, uint16_t port, struct arena *a);
-/* Like server_client_urls, for WebSocket clients. The result lives in the arena of the options. */
-struct codec_json_strings server_websocket_urls(const struct options *o, uint16_t port);
+/* [any] Returns the "host:port" addresses at which clients reach this server, which listens on these ports.
+ * They live in the arena, which the calling thread must own. The list of a port that is 0 is empty. */
+struct client_places server_client_urls(const struct options *o, int port, int websocket_port,
+                                        struct arena *a);
 
 /* Returns `host` or, for 0.0.0.0 and ::, this machine's first address that is neither loopback nor
  * link-local, copied to the arena. The result is empty if there is none. */

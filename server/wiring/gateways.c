@@ -1,6 +1,8 @@
 #include "server/wiring/gateways.h"
 
 #include "base/arena.h"
+#include "base/duration.h"
+#include "base/size.h"
 #include "client/host.h"
 #include "server/wiring/cluster.h"
 #include "server/wiring/peer_terms.h"
@@ -54,7 +56,8 @@ static bool take_tls(const struct opt_gateway *b, struct ocsp *ocsp, struct gate
         struct gateway_remote *remote = &b->remotes[i];
         remote->tls =
             remote->tls_block == NULL ? NULL : settings_tls(ocsp, TLS_OF_GATEWAYS, remote->tls_block, err);
-        remote->tls_timeout = remote->tls_block == NULL ? 0 : (int64_t)(remote->tls_block->timeout_s * 1e9);
+        remote->tls_timeout =
+            remote->tls_block == NULL ? 0 : duration_of_seconds(remote->tls_block->timeout_s);
         ok = remote->tls_block == NULL || remote->tls != NULL;
     }
     if (!ok || b->tls == NULL)
@@ -72,7 +75,7 @@ struct gateways *server_gateways_open(const struct options *o, struct client_hos
     const struct opt_gateway *b = &o->gateway;
     const struct client_settings *settings = client_settings(h);
     struct gateways_options go = {
-        .params = peer_terms(h, PEER_GATEWAYS, peer_auth_timeout(b->auth_timeout_s, b->tls)),
+        .params = peer_terms(h, PEER_GATEWAYS),
         .host = (const char *)b->host.ptr,
         .port = b->port < 0 ? 0 : (uint16_t)b->port,
         .name = b->name,
@@ -82,7 +85,7 @@ struct gateways *server_gateways_open(const struct options *o, struct client_hos
         .remote_count = b->remote_count,
         .reject_unknown = b->reject_unknown,
         .backoff = b->connect_backoff,
-        .retries = b->connect_retries > 0 ? (unsigned)b->connect_retries : 0,
+        .retries = count_clamp(b->connect_retries),
         .info = {.server_id = slice_str(id->id),
                  .server_name = o->server_name, /* empty when nobody has named it */
                  .version = settings->info.version,
@@ -92,7 +95,6 @@ struct gateways *server_gateways_open(const struct options *o, struct client_hos
                  .auth_required = b->user.len > 0,
                  .tls_required = b->tls != NULL,
                  .tls_verify = b->tls != NULL,
-                 .max_payload = settings->info.max_payload,
                  .gateway = b->name,
                  .gateway_nrp = true,
                  .gateway_iom = true},

@@ -249,6 +249,7 @@ void jetstream_reload(struct js_node *n, const struct options *o, struct log *lo
         .on = js->enabled,
         .max_memory = js->has_max_memory && js->max_memory >= 0 ? js->max_memory : now->max_memory,
         .max_storage = js->has_max_storage && js->max_storage >= 0 ? js->max_storage : now->max_storage,
+        .max_payload = o->max_payload,
         .server = limits_of(o),
         .max_queued_messages = (uint64_t)o->mqtt.max_queued_messages,
         .max_queued_bytes = (uint64_t)o->mqtt.max_queued_bytes,

@@ -1,6 +1,7 @@
 #include "server/wiring/leafnodes.h"
 
 #include "base/arena.h"
+#include "base/duration.h"
 #include "client/host.h"
 #include "jetstream/node/node.h"
 #include "server/wiring/cluster.h"
@@ -9,8 +10,6 @@
 #include "server/wiring/peer_terms.h"
 
 #include <stdio.h>
-
-#define SECOND INT64_C(1000000000)
 
 bool server_leafnodes_wanted(const struct options *o)
 {
@@ -43,7 +42,7 @@ static bool make_tls(struct ocsp *ocsp, enum tls_purpose user, const struct opt_
 /* Returns the configured timeout of a handshake in ns, or 0. */
 static int64_t timeout_of(const struct opt_tls *t)
 {
-    return t == NULL || t->timeout_s <= 0 ? 0 : (int64_t)(t->timeout_s * 1e9);
+    return t == NULL || t->timeout_s <= 0 ? 0 : duration_of_seconds(t->timeout_s);
 }
 
 /* What a remote needs that is made of its options. */
@@ -106,12 +105,9 @@ bool server_leafnodes_prepare(const struct options *o, struct ocsp *ocsp, struct
     return false;
 }
 
-static bool take_tls(const struct opt_leafnodes *b, struct ocsp *ocsp, struct leaf_options *lo,
-                     char err[SETTINGS_ERROR_MAX])
+static bool take_default_tls(struct ocsp *ocsp, struct leaf_options *lo, char err[SETTINGS_ERROR_MAX])
 {
     static const struct opt_tls any = {.min_version = 0x0303};
-    if (b->tls != NULL && b->auth_timeout_s <= 0)
-        lo->params.auth_timeout = (int64_t)((b->tls->timeout_s > 0 ? b->tls->timeout_s : 2) * 1e9) + SECOND;
     return (lo->tls_default = settings_tls(ocsp, TLS_OF_HUBS, &any, err)) != NULL;
 }
 
@@ -144,7 +140,7 @@ struct leaf_nodes *server_leafnodes_open(const struct options *o, struct client_
     const struct opt_leafnodes *b = &o->leafnodes;
     const struct client_settings *settings = client_settings(h);
     struct leaf_options lo = {
-        .params = peer_terms(h, PEER_LEAFS, peer_auth_timeout(b->auth_timeout_s, NULL)),
+        .params = peer_terms(h, PEER_LEAFS),
         .host = b->port != 0 ? (const char *)b->host.ptr : NULL,
         .port = b->port < 0 ? 0 : (uint16_t)b->port,
         .remotes = b->remotes,
@@ -156,8 +152,8 @@ struct leaf_nodes *server_leafnodes_open(const struct options *o, struct client_
         .isolate = b->isolate,
         .no_advertise = b->no_advertise,
         .client_host = h,
-        .reconnect = b->reconnect_ns > 0 ? b->reconnect_ns : SECOND,
-        .dial_timeout = b->dial_timeout_ns > 0 ? b->dial_timeout_ns : SECOND,
+        .reconnect = b->reconnect_ns > 0 ? b->reconnect_ns : NS_PER_SECOND,
+        .dial_timeout = b->dial_timeout_ns > 0 ? b->dial_timeout_ns : NS_PER_SECOND,
         .cluster = o->cluster.name.len > 0 ? o->cluster.name : o->server_name,
         .info = {.server_id = slice_str(id->id),
                  .server_name = settings->info.server_name,
@@ -166,13 +162,10 @@ struct leaf_nodes *server_leafnodes_open(const struct options *o, struct client_
                  .go = settings->info.go,
                  .host = server_reachable_host(b->host, o->arena),
                  .headers = !o->no_header_support,
-                 .max_payload = o->max_payload,
-                 .jetstream = o->jetstream.enabled,
                  .cluster = o->cluster.name,
                  .domain = o->jetstream.domain,
                  .api_lvl = settings->info.api_lvl},
     };
-    lo.params.max_payload = o->max_payload;
     take_open_accounts(o, &lo);
     lo.mqtt_edge = mqtt_is_edge(o);
     lo.no_extension = !o->jetstream.enabled && o->jetstream.domain.len == 0 &&
@@ -182,7 +175,7 @@ struct leaf_nodes *server_leafnodes_open(const struct options *o, struct client_
     lo.joins_ctx = lo.reached_ctx = js;
     if (!advertise(o, &lo, err) || !server_leafnodes_prepare(o, h->ocsp, &lo.inbound, err))
         return NULL;
-    if (!take_tls(b, h->ocsp, &lo, err)) {
+    if (!take_default_tls(h->ocsp, &lo, err)) {
         drop_remotes(b, b->remote_count);
         net_tls_context_drop(lo.inbound.tls);
         return NULL;

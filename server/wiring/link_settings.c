@@ -1,7 +1,10 @@
 #include "server/wiring/link_settings.h"
 
+#include "base/duration.h"
+#include "base/size.h"
 #include "codec/bytes.h"
 #include "fabric/link/link.h"
+#include "server/wiring/settings.h"
 
 #include <stdlib.h>
 
@@ -10,9 +13,30 @@ struct own {
     int64_t ping_interval, ping_max, write_deadline;
     enum opt_write_timeout late;
     const struct opt_tls *tls;
+    double auth_timeout_s;
 };
 
-static struct link_settings *make(const struct options *o, const struct own *own)
+/* Without a timeout of its own, a peer gets one second more than its TLS handshake, or two seconds. */
+static int64_t auth_timeout(const struct own *own)
+{
+    if (own->auth_timeout_s > 0)
+        return duration_of_seconds(own->auth_timeout_s);
+    if (own->tls == NULL)
+        return 2 * NS_PER_SECOND;
+    return duration_of_seconds(own->tls->timeout_s > 0 ? own->tls->timeout_s : 2) + NS_PER_SECOND;
+}
+
+/* Links get sixteen times the limit of clients, as in the Go server, and never less than by default. */
+static uint32_t max_control_line(const struct options *o)
+{
+    int64_t bytes = (int64_t)o->max_control_line * 16;
+    return bytes < CODEC_FABRIC_LINE_LIMIT ? CODEC_FABRIC_LINE_LIMIT
+           : bytes < INT32_MAX             ? (uint32_t)bytes
+                                           : INT32_MAX;
+}
+
+static struct link_settings *make(const struct client_settings *server, const struct options *o,
+                                  const struct own *own)
 {
     static const struct opt_list none;
     const struct opt_list *pins = own->tls == NULL ? &none : &own->tls->pinned;
@@ -23,9 +47,13 @@ static struct link_settings *make(const struct options *o, const struct own *own
     if (w == NULL)
         return NULL;
     *w = (struct link_settings){
-        .ping_interval = own->ping_interval > 0 ? own->ping_interval : o->ping_interval_ns,
-        .ping_max = (uint32_t)(own->ping_max > 0 ? own->ping_max : o->ping_max),
-        .write_deadline = own->write_deadline > 0 ? own->write_deadline : o->write_deadline_ns,
+        .ping_interval = own->ping_interval > 0 ? own->ping_interval : server->ping_interval,
+        .ping_max = own->ping_max > 0 ? count_clamp(own->ping_max) : server->ping_max,
+        .write_deadline = own->write_deadline > 0 ? own->write_deadline : server->write_deadline,
+        .auth_timeout = auth_timeout(own),
+        .max_payload = o->max_payload,
+        .max_control_line = max_control_line(o),
+        .jetstream = o->jetstream.enabled,
         .late_closes = own->late == OPT_WRITE_CLOSE,
         .pin_count = pins->count};
     uint8_t *at = (uint8_t *)(w->pins + pins->count);
@@ -39,19 +67,21 @@ static void free_watch(struct epoch_node *n)
     free(n);
 }
 
-bool link_settings_apply(struct client_host *h, const struct options *o, struct epoch_reader *r)
+bool link_settings_apply(struct client_host *h, const struct client_settings *server, struct epoch_reader *r)
 {
+    const struct options *o = settings_options(server);
     const struct opt_cluster *c = &o->cluster;
     const struct opt_gateway *g = &o->gateway;
     const struct opt_leafnodes *l = &o->leafnodes;
     const struct own own[PEER_KINDS] = {
-        [PEER_ROUTES] = {c->ping_interval_ns, c->ping_max, c->write_deadline_ns, c->write_timeout, c->tls},
-        [PEER_GATEWAYS] = {0, 0, g->write_deadline_ns, g->write_timeout, g->tls},
-        [PEER_LEAFS] = {0, 0, l->write_deadline_ns, l->write_timeout, l->tls}};
+        [PEER_ROUTES] = {c->ping_interval_ns, c->ping_max, c->write_deadline_ns, c->write_timeout, c->tls,
+                         c->auth_timeout_s},
+        [PEER_GATEWAYS] = {0, 0, g->write_deadline_ns, g->write_timeout, g->tls, g->auth_timeout_s},
+        [PEER_LEAFS] = {0, 0, l->write_deadline_ns, l->write_timeout, l->tls, l->auth_timeout_s}};
     struct link_settings *new[PEER_KINDS];
     bool ok = true;
     for (int i = 0; i < PEER_KINDS; i++)
-        ok = (new[i] = make(o, &own[i])) != NULL && ok;
+        ok = (new[i] = make(server, o, &own[i])) != NULL && ok;
     for (int i = 0; i < PEER_KINDS; i++) {
         struct link_settings *unused = ok ? atomic_exchange(&h->link_settings[i], new[i]) : new[i];
         if (unused != NULL)

@@ -1,14 +1,13 @@
-/* link_settings.h: builds the keepalive, write deadline and certificate pins (struct link_settings) of
- * routes, gateways and leaf nodes from the options. The control thread calls both functions. */
+/* link_settings.h: builds the settings of routes, gateways and leaf nodes that a reload can change
+ * (struct link_settings). The control thread calls both functions. */
 #ifndef SERVER_LINK_SETTINGS_H
 #define SERVER_LINK_SETTINGS_H
 
 #include "client/host.h"
-#include "server/config/options.h"
 
-/* Replaces the host's settings, and retires the old ones through `r`. Ping settings apply to open connections
- * too, and write deadlines to new ones. Returns false on allocation failure, with nothing changed. */
-bool link_settings_apply(struct client_host *h, const struct options *o, struct epoch_reader *r);
+/* Replaces the host's settings, and retires the old ones through `r`. Returns false on allocation failure,
+ * with nothing changed. */
+bool link_settings_apply(struct client_host *h, const struct client_settings *server, struct epoch_reader *r);
 /* Frees the host's settings after the loops have ended. */
 void link_settings_free(struct client_host *h);
 

@@ -1,4 +1,5 @@
 #include "base/container_of.h"
+#include "base/duration.h"
 #include "fabric/leaf/leaf_nodes.h"
 #include "server/wiring/settings.h"
 #include "server/wiring/websocket.h"
@@ -10,7 +11,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define NS_PER_S  1e9
 #define API_LEVEL 5
 
 /* What holds instead of a number below 0, which would refuse everybody, let everybody do everything before he
@@ -73,9 +73,7 @@ struct net_tls_context *settings_tls(struct ocsp *ocsp, enum tls_purpose purpose
         .pin_count = purpose == TLS_OF_GATEWAYS || purpose == TLS_OF_HUBS || purpose == TLS_OF_RESOLVER
                          ? t->pinned.count
                          : 0,
-        .rate_limit = purpose == TLS_OF_MONITORING || t->rate_limit < 0 ? 0
-                      : t->rate_limit > INT32_MAX                       ? INT32_MAX
-                                                                        : (uint32_t)t->rate_limit,
+        .rate_limit = purpose == TLS_OF_MONITORING ? 0 : count_clamp(t->rate_limit),
     };
     struct net_tls_context *tls = NULL;
     if (ocsp_setup_tls(ocsp, purpose, t, &config, &judge, err, SETTINGS_ERROR_MAX))
@@ -113,12 +111,12 @@ static bool take_tls(struct client_settings *s, const struct options *o, struct 
         return false;
     s->tls_mode =
         o->allow_non_tls && t->first != OPT_TLS_FIRST_ON ? CLIENT_TLS_AVAILABLE : CLIENT_TLS_REQUIRED;
-    s->tls_timeout = above_0((int64_t)(t->timeout_s * NS_PER_S), DEFAULT_TIMEOUT_NS);
+    s->tls_timeout = above_0(duration_of_seconds(t->timeout_s), DEFAULT_TIMEOUT_NS);
     s->tls_verify = t->verify;
     s->tls_map = t->verify_and_map;
     s->tls_first = t->first != OPT_TLS_FIRST_OFF;
     s->tls_first_fallback = t->first == OPT_TLS_FIRST_AUTO ? t->first_delay_ns : 0;
-    s->tls_rate_limit = (uint32_t)t->rate_limit;
+    s->tls_rate_limit = count_clamp(t->rate_limit);
     if (!take_pins(&s->tls_pins, t)) {
         snprintf(err, SETTINGS_ERROR_MAX, "out of memory");
         return false;
@@ -136,7 +134,7 @@ static bool take_listener(struct client_listener *to, const struct opt_listener 
         .tls = l->tls != NULL,
         .tls_verify = l->tls != NULL && l->tls->verify,
         .tls_map = l->tls != NULL && l->tls->verify_and_map,
-        .auth_timeout = (int64_t)(l->auth_timeout_s * NS_PER_S),
+        .auth_timeout = duration_of_seconds(l->auth_timeout_s),
         .auth = {.on = l->user.len > 0 || l->token.len > 0 || l->no_auth_user.len > 0,
                  .user = l->user,
                  .password = l->password,
@@ -183,10 +181,10 @@ static bool take_mqtt(struct client_settings *s, const struct options *o, const 
         return false;
     bool ok = take_listener(&s->mqtt, l, ctx->mqtt_port);
     if (l->auth_timeout_s == 0 && !o->auth_timeout_given && o->auth_timeout_s < OPT_DEVICE_TIMEOUT_S)
-        s->mqtt.auth_timeout = (int64_t)(OPT_DEVICE_TIMEOUT_S * NS_PER_S);
+        s->mqtt.auth_timeout = duration_of_seconds(OPT_DEVICE_TIMEOUT_S);
     s->mqtt.tls_context = tls;
     s->mqtt.tls_optional = o->allow_non_tls;
-    s->mqtt.tls_timeout = tls == NULL ? 0 : (int64_t)(l->tls->timeout_s * NS_PER_S);
+    s->mqtt.tls_timeout = tls == NULL ? 0 : duration_of_seconds(l->tls->timeout_s);
     if (!ok)
         snprintf(err, SETTINGS_ERROR_MAX, "out of memory");
     return ok;
@@ -243,20 +241,20 @@ struct client_settings *settings_new(struct options *o, const struct settings_co
     s->max_payload = o->max_payload;
     s->max_pending = size_clamp(o->max_pending);
     s->max_control_line = (uint32_t)above_0(o->max_control_line, DEFAULT_CONTROL_LINE);
-    s->max_subs = o->max_subscriptions > 0 ? (uint32_t)o->max_subscriptions : 0;
+    s->max_subs = count_clamp(o->max_subscriptions);
     s->max_sub_tokens = (uint32_t)o->max_sub_tokens;
     s->ping_interval = above_0(o->ping_interval_ns, DEFAULT_PING_NS);
-    s->ping_max = (uint32_t)above_0(o->ping_max, DEFAULT_PING_MAX);
+    s->ping_max = count_clamp(above_0(o->ping_max, DEFAULT_PING_MAX));
     s->write_deadline = above_0(o->write_deadline_ns, DEFAULT_WRITE_NS);
     s->write_retry = o->write_timeout == OPT_WRITE_RETRY;
     s->no_stall = o->no_fast_producer_stall;
     s->headers = !o->no_header_support;
-    s->auth_timeout = above_0((int64_t)(o->auth_timeout_s * NS_PER_S), DEFAULT_TIMEOUT_NS);
+    s->auth_timeout = above_0(duration_of_seconds(o->auth_timeout_s), DEFAULT_TIMEOUT_NS);
     s->proxy_protocol = o->proxy_protocol;
     s->proxy_senders = (struct codec_json_strings){o->proxy_senders.items, o->proxy_senders.count};
     s->hardening = o->hardening;
     s->trace_headers = o->trace_headers;
-    s->max_traced_msg_len = o->max_traced_msg_len > 0 ? (uint32_t)o->max_traced_msg_len : 0;
+    s->max_traced_msg_len = count_clamp(o->max_traced_msg_len);
     if (!take_tls(s, o, ctx->ocsp, err) || !take_websocket(s, o, ctx, err) || !take_mqtt(s, o, ctx, err) ||
         !take_leaf_rates(s, o, err)) {
         settings_free(s);
@@ -323,6 +321,17 @@ static unsigned mapped_types(const struct options *o)
     return types;
 }
 
+/* As in the Go server, a start with JetStream creates the system account in spite of `no_system_account`. A
+ * reload keeps what the start has decided, and a configured account never becomes the system's that way. */
+static bool lacks_system_account(const struct options *o, const struct accounts *old)
+{
+    bool is_taken = false;
+    for (size_t i = 0; o->no_system_account && i < o->account_count; i++)
+        is_taken = is_taken || slice_eq_str(o->accounts[i].name, ACCOUNT_SYSTEM);
+    return o->no_system_account &&
+           (is_taken || (old != NULL ? accounts_system(old) == NULL : !o->jetstream.enabled));
+}
+
 struct accounts *settings_accounts(const struct options *o, struct client_host *h, unsigned slots,
                                    uint64_t *last_id, struct accounts *old, struct epoch_reader *r,
                                    struct jwt_account_set *jwt_accounts, char err[SETTINGS_ERROR_MAX])
@@ -344,7 +353,7 @@ struct accounts *settings_accounts(const struct options *o, struct client_host *
         .system_account = o->system_account,
         .cluster = o->cluster.name,
         .jetstream_elsewhere = jetstream_is_clustered(o),
-        .no_system_account = o->no_system_account,
+        .no_system_account = lacks_system_account(o, old),
         .default_rate = o->rate_limit,
         .authorization_block = o->authorization,
         .callout = o->callout,

@@ -1,6 +1,7 @@
 #include "account/oidc/keys.h"
 
 #include "account/oidc/document.h"
+#include "base/hash.h"
 
 #include <openssl/core_names.h>
 #include <openssl/ec.h>
@@ -30,6 +31,7 @@ struct key {
 struct oidc_keys {
     atomic_uint refs;
     int64_t time;
+    uint64_t fingerprint;
     struct arena *arena; /* owns this struct */
     size_t count;
     struct key keys[];
@@ -172,6 +174,7 @@ static const char *read_set(slice json, int64_t now, struct arena *scratch, stru
     struct oidc_keys *set = *out = new_set(room, now);
     if (set == NULL)
         return no_memory;
+    set->fingerprint = hash_bytes(json, 0);
     for (const struct oidc_value *jwk = list->first; jwk != NULL; jwk = jwk->next) {
         struct key k = read_key(jwk, scratch);
         if (k.public == NULL)
@@ -220,6 +223,11 @@ void oidc_keys_unref(struct oidc_keys *keys)
 size_t oidc_keys_count(const struct oidc_keys *keys)
 {
     return keys == NULL ? 0 : keys->count;
+}
+
+uint64_t oidc_keys_fingerprint(const struct oidc_keys *keys)
+{
+    return keys == NULL ? 0 : keys->fingerprint;
 }
 
 int64_t oidc_keys_time(const struct oidc_keys *keys)

@@ -27,6 +27,8 @@ void oidc_keys_unref(struct oidc_keys *keys);
 
 /* Returns the number of usable keys; 0 for NULL. */
 size_t oidc_keys_count(const struct oidc_keys *keys);
+/* Returns a hash of the text that the set was read from; 0 for NULL. */
+uint64_t oidc_keys_fingerprint(const struct oidc_keys *keys);
 /* Returns the `now` of oidc_keys_read; INT64_MIN for NULL. */
 int64_t oidc_keys_time(const struct oidc_keys *keys);
 

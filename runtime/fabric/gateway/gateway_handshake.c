@@ -40,6 +40,7 @@ void gateway_send_info(struct gateway *g, struct touched *t)
     struct codec_out out = {.grow = delivery_text_grow};
     struct codec_info info = gs->options.info;
     uint8_t statement[GATEWAY_STATEMENT];
+    info.max_payload = link_settings_of(g->link.params)->max_payload;
     info.gateway_cmd_payload = gateways_statement(gs, statement);
     info.gateway_urls = own_urls(gs);
     info.tls_required = info.tls_verify = g->link.params->tls != NULL;

@@ -17,6 +17,7 @@ static void init(struct link *l)
     env_random(l->params->env, &f->may_send.table.seed, sizeof f->may_send.table.seed);
     f->may_get.table.seed = f->may_send.table.seed;
     codec_leaf_init(&l->parser);
+    leaf_follow_max_payload(f);
     f->shadows.peer = &l->peer;
     leaf_introduce(f);
     l->peer.spoke = remote != NULL && !remote->hub;
@@ -187,6 +188,7 @@ static void renewed(struct link *l)
     if (l->dial == NULL && l->offered_compression != COMPRESSION_UNSUPPORTED)
         link_update_compression(l, &e->params.compression);
     leaf_inbound_state_drop(e);
+    leaf_follow_max_payload(leaf_of(l));
     leaf_reauthenticate(leaf_of(l));
 }
 
@@ -195,6 +197,7 @@ static void on_pong(struct link *l)
 {
     if (leaf_of(l)->at == NULL)
         return;
+    leaf_follow_max_payload(leaf_of(l)); /* A reload does not see a connection during its handshake. */
     leaf_check_imports(leaf_of(l));
     if (l->dial == NULL)
         return;
@@ -225,6 +228,7 @@ static const struct link_kind kind = {.name = "Leafnode",
                                       .account_of_run = leaf_account_of_run,
                                       .admits_to_run = leaf_admits_to_run,
                                       .on_pong = on_pong,
+                                      .on_note = leaf_on_payload_note,
                                       .on_err = on_err,
                                       .renewed = renewed,
                                       .end = end,

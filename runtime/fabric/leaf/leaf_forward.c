@@ -59,25 +59,6 @@ static bool may_get(struct delivery *d, struct account *a, const struct delivery
     return allowed;
 }
 
-static int32_t peer_limit(const struct leaf *f)
-{
-    return f->peer_max_payload != 0 ? f->peer_max_payload : f->link.params->max_payload;
-}
-
-/* A peer closes the connection when it gets more than its max_payload, so such a message is dropped here. */
-static bool fits(const struct leaf *f, const struct message *m)
-{
-    int32_t most = peer_limit(f);
-    size_t size = m->hdr.len + m->data.len;
-    size_t added = m->hdr.len < f->link.header_allowance ? m->hdr.len : f->link.header_allowance;
-    if (most <= 0 || size - added <= (size_t)most)
-        return true;
-    log_limited_key(f->link.params->log, LOG_WRN, SLICE_LIT("leaf payload"),
-                    "Leafnode connection drops a message of %zu bytes: the peer's max_payload is %d", size,
-                    (int)most);
-    return false;
-}
-
 static bool send_frame(struct delivery *d, struct origin *from, struct account *a,
                        const struct delivery_frame *to, struct message *whole)
 {
@@ -92,7 +73,7 @@ static bool send_frame(struct delivery *d, struct origin *from, struct account *
     struct frame_texts texts;
     leaf_note_sent(f, m, d->loop->now);
     bool sent = frame_fill(&e, &texts, to, f->via[0] != '\0' ? frame_via(from) : SLICE_EMPTY, m) && known &&
-                fits(f, m) && link_send(&f->link, d, &e, m);
+                leaf_peer_takes_size(f, m) && link_send(&f->link, d, &e, m);
     frame_texts_free(&texts);
     if (sent)
         frame_count_out(d, a, ACCOUNT_LEAFS, m);
@@ -124,7 +105,7 @@ static bool skip_delivery(struct delivery *d, struct origin *from, struct accoun
  * parts in which the peer gets such a reply, or 0 if it gets the message whole. */
 static size_t part_size(const struct leaf *f, const struct message *m)
 {
-    int32_t peer = peer_limit(f);
+    int32_t peer = leaf_peer_max_payload(f);
     bool splits = peer > 1 && m->data.len > (size_t)peer && m->hdr.len == 0 && f->link.header_allowance > 0 &&
                   codec_subject_matches(SLICE_LIT("$MQTT.JSA.*.ML.*"), m->subject);
     return splits ? (size_t)peer / 2 : 0;
@@ -156,7 +137,7 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
     bool allowed = may_get(d, a, to, leaf_mqtt_unwrap(m, &unwrapped));
     if (allowed && part_size(f, m) > 0)
         return send_parts(d, from, a, to, m, part_size(f, m));
-    if (is_mqtt_delivery(m) && !(allowed && fits(f, m)))
+    if (is_mqtt_delivery(m) && !(allowed && leaf_peer_takes_size(f, m)))
         return skip_delivery(d, from, a, to, m);
     return allowed && send_frame(d, from, a, to, m);
 }
@@ -175,7 +156,8 @@ static size_t send_run(struct delivery *d, struct origin *from, struct account *
                        struct message_run run)
 {
     struct leaf *f = leaf_of(link_of_peer(to));
-    size_t count = 0, pending, most = peer_limit(f) > 0 ? (size_t)peer_limit(f) : SIZE_MAX;
+    size_t count = 0, pending,
+           most = leaf_peer_max_payload(f) > 0 ? (size_t)leaf_peer_max_payload(f) : SIZE_MAX;
     (void)from;
     for (; f->headers && count < run.count; count++) {
         const struct run_item *m = &run.items[count];
@@ -284,23 +266,11 @@ static void publish(struct leaf *f, struct delivery *d, struct origin *from, sli
     free(relayed);
 }
 
-/* The peer does not know the account's or user's limit, so a larger message is dropped and the connection
- * stays. */
-static bool is_within_limit(const struct leaf *f, uint32_t size)
-{
-    if (size <= f->principal.max_payload)
-        return true;
-    log_limited_key(f->link.params->log, LOG_WRN, slice_str(f->link.label),
-                    "%s - Dropped a message of %u bytes: the account's or user's max_payload is %u",
-                    f->link.label, size, f->principal.max_payload);
-    return false;
-}
-
 /* Returns whether the peer's message passes. It may have become a placeholder in `room`. */
 static bool admit(struct leaf *f, struct message *m, struct placeholder *room)
 {
     struct message unwrapped;
-    if (is_within_limit(f, (uint32_t)message_size(m)) && leaf_may_send(f, leaf_mqtt_unwrap(m, &unwrapped)))
+    if (leaf_takes_size(f, message_size(m), m->hdr.len) && leaf_may_send(f, leaf_mqtt_unwrap(m, &unwrapped)))
         return true;
     if (!is_mqtt_delivery(m) || f->link.conn.closing)
         return false;
@@ -328,7 +298,7 @@ bool leaf_admits_to_run(struct link *l, const struct codec_fabric_msg *m, bool k
 {
     const struct principal *p = &leaf_of(l)->principal;
     const struct share *share = account_share(p->account);
-    return m->size <= p->max_payload &&
+    return leaf_size_fits(leaf_of(l), m->size, m->hdr_size) &&
            (p->perms == NULL || m->hdr_size == 0 ||
             !targets_is_dead_letter(slice_first(m->payload, m->hdr_size))) &&
            (known_subject || (is_ordinary(m->subject) && leaf_peer_may_publish(l, m->subject) &&

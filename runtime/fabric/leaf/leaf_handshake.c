@@ -16,32 +16,6 @@ static void keep(char *to, size_t size, slice text)
 
 /* ---- what this side says ---- */
 
-/* Adds LEAF_LIMIT_KEY to the JSON object that ends the line in `out`. */
-static void put_limit(const struct leaf *f, struct codec_out *out)
-{
-    char text[64];
-    if (!codec_out_ok(out))
-        return;
-    while (out->len > 0 && out->ptr[--out->len] != '}') {
-    }
-    int n = snprintf(text, sizeof text, ",\"" LEAF_LIMIT_KEY "\":%d}\r\n", (int)f->link.params->max_payload);
-    codec_out_put(out, slice_make(text, (size_t)n));
-}
-
-static void take_limit(struct leaf *f, slice json)
-{
-    static const char key[] = ",\"" LEAF_LIMIT_KEY "\":";
-    const uint8_t *at = memmem(json.ptr, json.len, key, sizeof key - 1);
-    int32_t limit = 0;
-    if (at == NULL)
-        return;
-    for (at += sizeof key - 1; at < json.ptr + json.len && *at >= '0' && *at <= '9'; at++)
-        limit = limit < INT32_MAX / 10 ? limit * 10 + (*at - '0') : INT32_MAX;
-    f->peer_max_payload = limit;
-    f->link.header_allowance = LEAF_HEADER_ALLOWANCE;
-    f->link.max_payload = UINT32_MAX; /* A dialling side has called leaf_apply_limits already. */
-}
-
 static void make_nonce(struct leaf *f)
 {
     static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
@@ -76,7 +50,7 @@ static void send_info(struct leaf *f, bool answer)
     char cluster[ROUTE_NAME];
     const struct leaf_nodes *n = leaf_nodes_of(f);
     struct codec_out out = {.grow = delivery_text_grow};
-    struct codec_info info = n->options.info;
+    struct codec_info info = link_own_info(f->link.params, &n->options.info);
     char ip[300];
     void *urls = leaf_put_urls(n, &info);
     if (!n->options.advertised)
@@ -99,7 +73,7 @@ static void send_info(struct leaf *f, bool answer)
     }
     codec_info_write(&out, &info, CODEC_INFO_SPACE);
     if (answer && f->link.header_allowance > 0)
-        put_limit(f, &out);
+        leaf_put_max_payload(f, &out);
     free(urls);
     link_send_lines(&f->link, &out, &f->link.conn.loop->touched);
 }
@@ -141,7 +115,7 @@ static void send_connect(struct leaf *f)
                                    .is_hub = remote->hub,
                                    .cluster = leaf_cluster_now(f, cluster, o->cluster),
                                    .headers = o->info.headers,
-                                   .jetstream = o->info.jetstream,
+                                   .jetstream = link_settings_of(f->link.params)->jetstream,
                                    .deny_pub = remote->deny_imports,
                                    .isolate = remote->request_isolation,
                                    .compress_mode =
@@ -150,7 +124,7 @@ static void send_connect(struct leaf *f)
                                    .protocol = LINK_TRACES};
     codec_leaf_connect_write(&out, &c);
     if (f->peer_is_midge)
-        put_limit(f, &out);
+        leaf_put_max_payload(f, &out);
     link_send_lines(&f->link, &out, &f->link.conn.loop->touched);
     f->sent_connect = true;
     leaf_await(f, ANSWER);
@@ -301,7 +275,7 @@ void leaf_on_connect(struct link *l, slice json)
         send_info(f, true);
         leaf_readvertise(f);
     } else if (!l->received_connect) {
-        take_limit(f, json);
+        leaf_take_max_payload(f, json);
         leaf_authenticate(f, check);
         return;
     }
@@ -480,7 +454,7 @@ void leaf_on_info(struct link *l, slice json)
     struct codec_info info = {0};
     struct codec_json_error error;
     if (leaf_of(l)->peer_is_midge && leaf_of(l)->at == NULL)
-        take_limit(leaf_of(l), json);
+        leaf_take_max_payload(leaf_of(l), json);
     if (strings == NULL || !codec_info_read(&info, json, &arena, &error))
         link_close(l, "Protocol Violation");
     else

@@ -351,7 +351,7 @@ bool leaf_follow_jetstream(struct leaf *f)
 {
     const struct account_jetstream *js =
         accounts_jetstream_of(accounts_now(f->link.params->accounts), f->principal.account->name);
-    bool hides = !leaf_nodes_of(f)->options.info.jetstream && js != NULL && !js->enabled;
+    bool hides = !link_settings_of(f->link.params)->jetstream && js != NULL && !js->enabled;
     return atomic_exchange(&f->hides_api, hides) != hides;
 }
 

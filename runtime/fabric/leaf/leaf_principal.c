@@ -78,8 +78,7 @@ void leaf_apply_limits(struct leaf *f)
 {
     struct principal *p = &f->principal;
     principal_set_limits(p, -1, client_settings(leaf_nodes_of(f)->options.client_host)->max_subs);
-    /* The link checks the server's own limit. For a midge peer, leaf_on_message checks this one. */
-    f->link.max_payload = f->link.header_allowance > 0 ? UINT32_MAX : p->max_payload;
+    leaf_follow_max_payload(f);
     if (f->subs.count > 0 && principal_is_full(p, f->subs.count - 1))
         link_refuse(&f->link, "Maximum Subscriptions Exceeded", SUBS_EXCEEDED);
     else

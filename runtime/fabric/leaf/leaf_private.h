@@ -7,6 +7,7 @@
  *     leaf_transport.c    HTTP proxy tunnels and the WebSocket upgrade
  *     leaf_handshake.c    INFO and CONNECT
  *     leaf_auth.c         authentication
+ *     leaf_payload.c      the largest messages that cross it
  *     leaf_principal.c    its expiry and limits, and what changes of the accounts mean for it
  *     leaf_key.c          the credentials of a remote
  *     leaf_urls.c         URL discovery
@@ -70,24 +71,26 @@ struct leaf {
     bool secured;       /* the TLS handshake has completed */
     bool received_info; /* the first INFO has arrived; CONNECT replies to it */
     bool sent_connect;
-    char offered_compression[20]; /* the compression mode in the hub's first INFO */
-    bool info_on_connect;         /* the hub replies to CONNECT with an INFO */
-    int32_t peer_max_payload;     /* 0: unknown, and taken to be this server's */
-    atomic_bool serves_mqtt;      /* a server beyond it keeps its MQTT sessions in this domain */
-    bool peer_is_midge;           /* its INFO says so in `go` */
-    bool headers;                 /* the peer supports headers */
-    bool isolated;                /* it receives no interest of other leaf nodes */
-    atomic_bool hides_api;        /* neither this server nor the account has JetStream */
+    char offered_compression[20];     /* the compression mode in the hub's first INFO */
+    bool info_on_connect;             /* the hub replies to CONNECT with an INFO */
+    _Atomic int32_t peer_max_payload; /* -1: no limit; 0: unknown, and taken to be this server's */
+    int32_t told_max_payload;         /* this server's limit as the peer knows it */
+    uint32_t highest_max_payload;     /* of this server since the link began; UINT32_MAX: no limit */
+    atomic_bool serves_mqtt;          /* a server beyond it keeps its MQTT sessions in this domain */
+    bool peer_is_midge;               /* its INFO says so in `go` */
+    bool headers;                     /* the peer supports headers */
+    bool isolated;                    /* it receives no interest of other leaf nodes */
+    atomic_bool hides_api;            /* neither this server nor the account has JetStream */
     bool warned_of_dead_letters, has_checked_imports;
     uint8_t nonce[15];
     uint8_t ws_key[24];        /* the Sec-WebSocket-Key sent to the hub */
     struct http_head http;     /* the response of a proxy, or of a hub to the upgrade */
     const char *upgrade_error; /* why the upgrade failed */
     char cluster[ROUTE_NAME];  /* of the peer; peer.cluster points here */
-    char name[ROUTE_NAME], remote_account[ROUTE_NAME];
-    char user[ROUTE_NAME], version[32]; /* of an accepted spoke */
-    int64_t reassured_at;               /* when a held connection was last sent a PONG */
-    char choice_group[32];              /* see leaf_choice.c; empty: this server is no spoke in a cluster */
+    char name[256], remote_account[ROUTE_NAME];
+    char user[256], version[32]; /* of an accepted spoke */
+    int64_t reassured_at;        /* when a held connection was last sent a PONG */
+    char choice_group[32];       /* see leaf_choice.c; empty: this server is no spoke in a cluster */
     char via[32];       /* the mark of its messages on gateways (frame.h); empty: it is in no cluster */
     char *jwt, *issuer; /* of its user, for monitoring; set before it is registered. NULL: none to show */
     char *tags;         /* likewise, as a JSON array */
@@ -384,10 +387,6 @@ bool leaf_admits_to_run(struct link *l, const struct codec_fabric_msg *m, bool k
 /* Records the hub's name for the bound account. Returns false on allocation failure; the caller must then
  * close the link, because our name may mean another account there. */
 bool leaf_learn_alias(struct leaf *f);
-/* Servers add headers to stored messages, such as Nats-Stream-Source. Two midge servers that have exchanged
- * this key, with their max_payload as its value, let so many bytes of headers exceed that limit. */
-#define LEAF_LIMIT_KEY        "midge_max_payload"
-#define LEAF_HEADER_ALLOWANCE 8192
 
 /* Rewrites the account in the message's Nats-Request-Info to the hub's name for it. The new headers are in
  * `hdr`, which the caller frees. Returns false on allocation failure. */
@@ -449,5 +448,23 @@ enum hub_choice leaf_choice_of(struct leaf *, const struct origin *, slice subje
 bool leaf_names_real_group(const struct origin *);
 /* Returns this server's cluster name, which it may store in `text`, or `otherwise` (leaf_handshake.c). */
 slice leaf_cluster_now(const struct leaf *, char text[ROUTE_NAME], slice otherwise);
+
+/* ---- leaf_payload.c ---- */
+
+/* [its loop] Applies the current max_payload of the server and the principal to the link, and notifies a
+ * midge peer if the server's has changed. */
+void leaf_follow_max_payload(struct leaf *f);
+/* [its loop] Adds the server's max_payload to the JSON object that ends the line in `out`. */
+void leaf_put_max_payload(struct leaf *f, struct codec_out *out);
+/* [its loop] Take the peer's max_payload from its INFO or CONNECT, and from a note. */
+void leaf_take_max_payload(struct leaf *f, slice json);
+void leaf_on_payload_note(struct link *l, slice verb, slice words);
+/* Returns the peer's limit in bytes, or -1 if it has none. */
+int32_t leaf_peer_max_payload(const struct leaf *f);
+/* Return whether a message may be sent, or whether a received one may be published. They log a refusal. */
+bool leaf_peer_takes_size(const struct leaf *f, const struct message *m);
+bool leaf_takes_size(const struct leaf *f, size_t size, size_t hdr_size);
+/* Returns whether leaf_takes_size would pass the message. */
+bool leaf_size_fits(const struct leaf *f, size_t size, size_t hdr_size);
 
 #endif

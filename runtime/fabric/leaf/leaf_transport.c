@@ -184,7 +184,7 @@ static bool begin_frames(struct leaf *f, struct http_fields head, slice rest)
         .compress = leaf_remote_of(f)->ws_compression && deflate_of(head) == DEFLATE_FINE,
         .unmasked =
             leaf_remote_of(f)->ws_no_masking && has_line(head, "Nats-No-Masking", SLICE_LIT("true"), true),
-        .max_payload = l->params->max_payload > 0 ? (uint32_t)l->params->max_payload : UINT32_C(1) << 30};
+        .max_payload = f->highest_max_payload};
     if (n->websocket == NULL)
         n->websocket = websocket_loop_new();
     struct net_layer *layer = n->websocket == NULL ? NULL : websocket_new(n->websocket, &params);

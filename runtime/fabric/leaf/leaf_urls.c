@@ -69,7 +69,7 @@ static void send_to_all(struct leaf_account *a, slice text, struct touched *t)
 void leaf_nodes_send_urls(struct leaf_nodes *n, struct touched *t)
 {
     struct codec_out out = {.grow = delivery_text_grow};
-    struct codec_info info = n->options.info;
+    struct codec_info info = link_own_info(&n->options.params, &n->options.info);
     if (n->options.host == NULL)
         return;
     info.port = n->options.advertised ? info.port : leaf_nodes_port(n);

@@ -1,5 +1,6 @@
 #include "fabric/link/link_private.h"
 
+#include "base/duration.h"
 #include "client/host.h"
 #include "account/auth.h"
 #include "base/container_of.h"
@@ -179,15 +180,18 @@ void link_ping(struct link *l)
     net_conn_send(&l->conn, SLICE_LIT("PING\r\n"));
 }
 
-/* [its loop] Good for this turn. */
-static const struct link_settings *watch_of(const struct link *l)
+/* A link takes these at each read, so a reload reaches it with its next PING at the latest. */
+static void follow_settings(struct link *l)
 {
-    return atomic_load_explicit(l->params->watch, memory_order_acquire);
+    const struct link_settings *now = link_settings_of(l->params);
+    l->parser.max_control_line = now->max_control_line;
+    l->conn.write_deadline = now->write_deadline;
+    l->late_closes = now->late_closes;
 }
 
 static int64_t ping_interval(const struct link *l)
 {
-    int64_t wait = watch_of(l)->ping_interval, most = l->kind->ping_interval_max;
+    int64_t wait = link_settings_of(l->params)->ping_interval, most = l->kind->ping_interval_max;
     return most > 0 && wait > most ? most : wait;
 }
 
@@ -213,7 +217,7 @@ static void on_ping_due(void *ctx)
         arm_ping(l, ping_interval(l));
         return;
     }
-    if (l->silent || l->pings_out >= watch_of(l)->ping_max) {
+    if (l->silent || l->pings_out >= link_settings_of(l->params)->ping_max) {
         link_refuse(l, "Stale Connection", "Stale Connection");
         return;
     }
@@ -625,6 +629,7 @@ static size_t on_bytes(struct net_conn *conn, slice all)
     const uint8_t *prefetched = in.ptr;
     struct delivery *d = delivery_on(l->params->delivery, conn->loop);
     struct run_tries tries = RUN_TRIES_INIT;
+    follow_settings(l);
     delivery_begin_read(d);
     while (!conn->closing && conn->sink == NULL && conn->parked == 0) {
         struct codec_fabric_event e;
@@ -852,7 +857,7 @@ static void on_attention(struct net_conn *conn)
 static bool is_pinned(const struct link *l)
 {
     char pin[65];
-    const struct link_settings *w = watch_of(l);
+    const struct link_settings *w = link_settings_of(l->params);
     if (l->to_proxy)
         return true;
     if (l->dial != NULL && l->params->tls != NULL && !net_tls_is_pinned(l->params->tls, l->conn.tls))
@@ -1004,18 +1009,19 @@ static void begin(struct link *l, const struct link_kind *kind, const struct lin
     l->compression = params->compression;
     l->peer.kind = kind->delivery;
     l->peer.number = number;
-    l->conn.write_deadline = watch_of(l)->write_deadline;
-    l->late_closes = watch_of(l)->late_closes;
     l->started = env_wall_ns(params->env);
     l->pinged = env_mono_ns(params->env);
     make_label(l);
     kind->init(l);
+    follow_settings(l);
     l->silent = l->silent || compression_possible(l->offered_compression);
     bool secure = params->tls != NULL && kind->tls_first;
+    int64_t timeout =
+        params->auth_timeout > 0 ? params->auth_timeout : link_settings_of(params)->auth_timeout;
     if (secure || !l->auth_timeout_tls_only)
-        net_arm(loop, &l->auth_timer, loop->now + params->auth_timeout, on_auth_timeout, l);
+        net_arm(loop, &l->auth_timer, loop->now + timeout, on_auth_timeout, l);
     if (l->silent)
-        arm_ping(l, ping_interval(l) * (watch_of(l)->ping_max + 1));
+        arm_ping(l, duration_times(ping_interval(l), (int64_t)link_settings_of(params)->ping_max + 1));
     else
         begin_pinging(l);
     net_conn_start(&l->conn);

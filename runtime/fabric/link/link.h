@@ -21,17 +21,21 @@
 #include "net/conn.h"
 #include "net/tls.h"
 #include <midge/fabric.h>
+#include <midge/info.h>
 
 enum { LINK_TRACES = 3 }; /* our server protocol version, the first with message tracing */
 
 struct link;
 
-/* Keepalive, write deadline and certificate pins for one kind of link. Immutable: a reload replaces it as
- * a whole. */
+/* The settings of one kind of link that a reload can change. Immutable: a reload replaces it as a whole. */
 struct link_settings {
     struct epoch_node dead;                /* first */
     int64_t ping_interval, write_deadline; /* ns */
+    int64_t auth_timeout;                  /* ns */
     uint32_t ping_max;                     /* unanswered PINGs after which the connection is stale */
+    int32_t max_payload;                   /* the server's, in bytes; -1: no limit */
+    uint32_t max_control_line;             /* bytes of the arguments of a line */
+    bool jetstream;                        /* JetStream is enabled on this server */
     bool late_closes; /* a missed write deadline always closes; otherwise only if nothing was written */
     size_t pin_count;
     slice pins[]; /* if there are any, the peer's key must match one; the strings follow the array */
@@ -46,8 +50,7 @@ struct link_params {
     const struct accounts_ref *accounts;
     const _Atomic uint32_t *dial_reports;         /* the two values of dial_kind.reports */
     const _Atomic(struct link_settings *) *watch; /* the current settings; never NULL */
-    int64_t auth_timeout;                         /* ns */
-    int32_t max_payload;                          /* bytes of a message; 0 or less: no limit */
+    int64_t auth_timeout;                         /* ns; 0: that of the settings */
     struct compression compression;               /* all zero: this kind does not support compression */
     struct net_tls_context *tls;                  /* NULL: none */
     slice tls_name; /* TLS server name for a peer dialled by IP address; empty: that address */
@@ -155,8 +158,8 @@ struct link {
     struct peer_check *check; /* routes and gateways: authentication in progress (peer_auth.h) */
     struct net_timer auth_timer, ping_timer;
     uint32_t pings_out;
-    uint32_t header_allowance;             /* bytes of headers that do not count toward the server's limit */
-    uint32_t max_payload;                  /* a limit in bytes besides the server's; the kind may lower it */
+    uint32_t header_allowance;             /* bytes of headers that do not count toward max_payload */
+    uint32_t max_payload;                  /* bytes above which a message closes the link; set by the kind */
     bool rate_limited;                     /* kind->admits is asked about each message; set by the kind */
     bool received_connect;                 /* the acceptor has received CONNECT */
     bool authenticated;                    /* link_authenticated was called */
@@ -180,7 +183,7 @@ struct link {
     _Atomic(enum compression_mode) effective_compression;
     struct net_layer *pack; /* the compression layer; NULL: none */
     bool websocket;         /* the connection was accepted over WebSocket */
-    bool late_closes;       /* copied from the link_settings when the link began */
+    bool late_closes;       /* that of the link_settings at the last read */
     bool agreed;
     bool input_is_compressed; /* buffered input after the current line is compressed */
     _Atomic int64_t rtt;      /* ns; monitoring reads this and the following fields */
@@ -288,12 +291,26 @@ static inline struct account_peer_cell *link_account_cell(const struct link *l, 
                                                                     : ACCOUNT_GATEWAYS];
 }
 
-/* Returns whether a received message is above a payload limit. */
+/* [any loop] Returns the current settings, which stay valid during this turn. */
+static inline const struct link_settings *link_settings_of(const struct link_params *p)
+{
+    return atomic_load_explicit(p->watch, memory_order_acquire);
+}
+
+/* [any loop] Returns `fixed`, the INFO of a route or leaf connection, with the current settings. */
+static inline struct codec_info link_own_info(const struct link_params *p, const struct codec_info *fixed)
+{
+    struct codec_info info = *fixed;
+    info.max_payload = link_settings_of(p)->max_payload;
+    info.jetstream = link_settings_of(p)->jetstream;
+    return info;
+}
+
+/* Returns whether a received message is so large that the link must close. */
 static inline bool link_is_too_large(const struct link *l, const struct codec_fabric_msg *m)
 {
-    int32_t most = l->params->max_payload;
     uint32_t added = m->hdr_size < l->header_allowance ? m->hdr_size : l->header_allowance;
-    return (most > 0 && m->size - added > (uint32_t)most) || m->size > l->max_payload;
+    return m->size - added > l->max_payload;
 }
 
 /* ---- notifying peers ---- */

@@ -32,8 +32,9 @@ static void put_rights(const struct fabric *f, struct codec_info *info)
 static void put_info_as(struct route *r, const char *cluster, bool dynamic, bool lame_duck, struct touched *t)
 {
     struct codec_out out = {.grow = delivery_text_grow};
-    struct codec_info info = fabric_of(r)->options.info;
+    struct codec_info info = link_own_info(r->link.params, &fabric_of(r)->options.info);
     const struct route_address *address = atomic_load_explicit(&fabric_of(r)->address, memory_order_acquire);
+    const struct own_client_urls *own = atomic_load(&fabric_of(r)->client_urls);
     char nonce[16], ip[300];
     uint8_t random[15];
     env_random(r->link.params->env, random, sizeof random);
@@ -60,8 +61,10 @@ static void put_info_as(struct route *r, const char *cluster, bool dynamic, bool
     info.auth_required = fabric_of(r)->options.login.user.len > 0;
     info.compression = link_compression(&r->link);
     info.ldm = lame_duck;
-    if (!atomic_load(&fabric_of(r)->advertises))
-        info.connect_urls = info.ws_connect_urls = (struct codec_json_strings){0};
+    info.connect_urls = own->urls.plain;
+    info.ws_connect_urls = own->urls.websocket;
+    if (!lame_duck) /* Only that INFO is sent from another loop. */
+        r->urls_version = own->number;
     put_rights(fabric_of(r), &info);
     codec_info_write(&out, &info, CODEC_INFO_SPACE);
     link_send_lines(&r->link, &out, t);
@@ -150,7 +153,7 @@ static void begin_packing(struct route *r)
 void route_send_gossip(struct route *to, const struct route *of, uint8_t gossip, struct touched *t)
 {
     struct codec_out out = {.grow = delivery_text_grow};
-    struct codec_info info = fabric_of(to)->options.info;
+    struct codec_info info = link_own_info(to->link.params, &fabric_of(to)->options.info);
     info.server_id = slice_str(of->id);
     info.server_name = slice_str(of->name);
     info.host = slice_str(of->link.ip);
@@ -158,7 +161,7 @@ void route_send_gossip(struct route *to, const struct route *of, uint8_t gossip,
     info.ip = slice_str(of->address);
     info.gossip_mode = gossip;
     info.auth_required = of->auth_required;
-    info.connect_urls = info.ws_connect_urls = info.leafnode_urls = (struct codec_json_strings){0};
+    info.leafnode_urls = (struct codec_json_strings){0};
     info.route_pool_size = of->pooled ? pool_size(fabric_of(to)) : 0;
     info.route_account = slice_str(of->account);
     codec_info_write(&out, &info, CODEC_INFO_NO_SPACE);

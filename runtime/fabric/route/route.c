@@ -81,8 +81,13 @@ void route_follow(struct route *r)
     uint64_t number = route_permissions_of(f)->number;
     if (!compression_same(&offered_compression, &r->link.compression))
         link_update_compression(&r->link, &offered_compression);
-    if (r->link.conn.closing || r->permissions_version == number)
+    if (r->link.conn.closing)
         return;
+    if (r->permissions_version == number) {
+        if (r->urls_version != atomic_load(&f->client_urls)->number)
+            route_send_info(r);
+        return;
+    }
     r->permissions_version = number;
     atomic_store(&r->withheld_logged, 0);
     route_drop_unexported(r);

@@ -23,7 +23,7 @@
 #include <midge/route.h>
 
 #define ROUTE_TEXT  64 /* bytes of a server id; names are truncated to ROUTE_NAME */
-#define ROUTE_NAME  256
+#define ROUTE_NAME  (FABRIC_NAME_MAX + 1)
 #define ROUTE_SLOTS 1024 /* the most connections in a pool */
 
 /* Gossip modes: whether a server that learns of another one passes that on. */
@@ -50,6 +50,7 @@ struct route {
     struct sublist_scan replay;     /* position of the walk that advertises existing interest */
     struct account_link *replay_at; /* the account that the walk is in */
     bool readvertises;              /* the walk also repeats interest that was already advertised */
+    uint64_t urls_version;          /* the number of the client URLs in its last INFO */
     uint64_t permissions_version;   /* the version of this server's permissions that it applies */
     atomic_uint withheld_logged;    /* delivery/withheld.h */
     /* The route's place in the pool (pool.c). Set before registration. */
@@ -151,6 +152,14 @@ struct route_address {
     uint8_t text[];
 };
 
+/* This server's client URLs. Immutable, replaced as a whole. */
+struct own_client_urls {
+    struct epoch_node dead; /* first */
+    uint64_t number;        /* grows with each change */
+    bool advertises;        /* client URLs are exchanged; otherwise `urls` is empty */
+    struct client_places urls;
+};
+
 /* The pinned accounts. Immutable, replaced as a whole. */
 struct pinned_accounts {
     struct epoch_node dead; /* first */
@@ -173,7 +182,7 @@ struct fabric {
     pthread_mutex_t lock;                            /* guards the following fields and changes to `routes` */
     struct compression compression;                  /* of connections from now on */
     atomic_uint pool_size;
-    atomic_bool advertises; /* client URLs are exchanged */
+    _Atomic(struct own_client_urls *) client_urls; /* NULL until the start; reading needs no lock */
     struct account_link *links;
     struct route_login *login; /* required of inbound routes */
     char cluster[ROUTE_NAME];  /* the present name */

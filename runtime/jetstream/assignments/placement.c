@@ -1,4 +1,5 @@
 #include "jetstream/assignments/placement.h"
+#include "base/letter_case.h"
 #include "jetstream/config/tier_settings.h"
 
 #include <assert.h>
@@ -120,9 +121,7 @@ slice placement_pick(struct placement_state *s, const struct peer_set *ids, uint
 static bool has_tag(const struct js_peer *p, slice tag)
 {
     for (size_t i = 0; i < p->tag_count; i++) {
-        slice t = p->tags[i];
-        if (t.len == tag.len &&
-            strncasecmp((const char *)slice_ptr(t), (const char *)slice_ptr(tag), t.len) == 0)
+        if (text_equal_lower(p->tags[i], tag))
             return true;
     }
     return false;

@@ -50,7 +50,7 @@ struct consumer_stream {
     slice account;       /* the account's name */
     slice account_hash;  /* 8 characters (semantics 13.9); only needed with ack_v2 */
     slice domain;        /* empty: none */
-    int64_t max_payload; /* bytes, of the account or server */
+    int64_t max_payload; /* bytes, of the account or server; 0 or less: no limit */
     const struct memory_budget *memory; /* or NULL */
     bool ack_v2; /* write ack subjects with domain and account (feature flag js_ack_fc_v2) */
     /* Reports to all consumers the removals that the owner has queued. A consumer calls it before it counts

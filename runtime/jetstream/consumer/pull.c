@@ -126,6 +126,9 @@ static bool is_there(struct consumer *c, const struct consumer_request *r, const
 
 /* ---- it may ---- */
 
+/* A client that mistakes seconds for nanoseconds must not keep a thread busy. */
+#define HEARTBEAT_MIN (SEC / 1000)
+
 static struct request *make_request(const struct codec_pull *p, slice reply, int64_t now)
 {
     struct request *r = calloc(1, sizeof *r + reply.len + p->group.len);
@@ -138,8 +141,11 @@ static struct request *make_request(const struct codec_pull *p, slice reply, int
     r->left = batch_of(p);
     r->no_batch = p->batch <= 0;
     r->bytes_left = p->max_bytes > 0 ? p->max_bytes : 0;
-    r->expires = p->expires <= 0 ? 0 : p->expires > INT64_MAX - now ? INT64_MAX : now + p->expires;
-    r->heartbeat = p->idle_heartbeat > 0 ? p->idle_heartbeat : 0;
+    /* A negative expiry is the time that was left until a deadline which has passed. */
+    r->expires = p->expires == 0 ? 0 : now + span(p->expires > 0 ? p->expires : 0);
+    r->heartbeat = p->idle_heartbeat <= 0
+                       ? 0
+                       : span(p->idle_heartbeat > HEARTBEAT_MIN ? p->idle_heartbeat : HEARTBEAT_MIN);
     r->heartbeat_at = now + r->heartbeat;
     r->min_pending = p->min_pending;
     r->min_ack_pending = p->min_ack_pending;

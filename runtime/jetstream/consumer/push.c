@@ -281,10 +281,12 @@ void consumer_flow(struct consumer *c, const struct consumer_request *r, int64_t
 
 /* ---- pace ---- */
 
-/* The bucket of the rate limit holds one message of the largest size. */
+/* The bucket of the rate limit holds one message of the largest size, or 1 MiB if sizes have no limit. */
 static int64_t burst(const struct consumer *c)
 {
-    return c->stream->config->max_msg_size > 0 ? c->stream->config->max_msg_size : c->stream->max_payload;
+    int64_t most =
+        c->stream->config->max_msg_size > 0 ? c->stream->config->max_msg_size : c->stream->max_payload;
+    return most > 0 ? most : 1 << 20;
 }
 
 static void fill_bucket(struct consumer *c, int64_t now)

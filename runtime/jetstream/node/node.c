@@ -210,6 +210,7 @@ static void publish_limits(struct js_node *n, const struct js_node_limits *l)
 {
     ledger_set_limit(&n->atomic_batches, l->batches.total > 0 ? l->batches.total : ATOMIC_BATCHES);
     ledger_set_limit(&n->fast_batches, l->batches.total > 0 ? l->batches.total : FAST_BATCHES);
+    atomic_store(&n->max_payload, l->max_payload);
     atomic_store(&n->batch_per_stream, l->batches.per_stream);
     atomic_store(&n->batch_msgs, l->batches.max_msgs);
     atomic_store(&n->batch_timeout_ns, l->batches.timeout_ns);
@@ -253,6 +254,7 @@ struct js_node *js_node_new(const struct js_node_options *o, char err[JS_NODE_ER
     ledger_init(&n->atomic_batches, 0);
     ledger_init(&n->fast_batches, 0);
     publish_limits(n, &(struct js_node_limits){.batches = o->batches,
+                                               .max_payload = o->max_payload,
                                                .max_queued_messages = o->max_queued_messages,
                                                .max_queued_bytes = o->max_queued_bytes,
                                                .queues_give_way_to_all = o->queues_give_way_to_all,

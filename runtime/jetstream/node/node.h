@@ -64,7 +64,7 @@ struct js_node_options {
     bool pins_settings;                             /* see js_metadata_pin_all */
     bool mqtt_edge;                                 /* delivery/mqtt_edge.h */
     struct js_batch_limits batches;
-    int64_t max_payload;
+    int64_t max_payload; /* bytes, at the start; 0 or less: no limit */
     int64_t max_pending; /* bytes that may be queued for a client; it bounds one direct get */
     /* A stream refuses publishes while this many messages or bytes wait in its queue. */
     size_t max_buffered_msgs, max_buffered_size;
@@ -96,7 +96,7 @@ void js_node_start_late(struct js_node *, js_ready_fn ready, void *ctx);
 /* The options that a reload may change. */
 struct js_node_limits {
     bool on; /* false closes all streams, keeps their files and leaves requests unanswered */
-    int64_t max_memory, max_storage;
+    int64_t max_memory, max_storage, max_payload;
     struct js_server_limits server;
     uint64_t max_queued_messages, max_queued_bytes;
     bool queues_give_way_to_all, pins_settings;

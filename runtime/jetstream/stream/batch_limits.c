@@ -6,3 +6,8 @@ void stream_limit_batches(struct stream *s, struct stream_batch_limits limits)
 {
     s->options.batches = limits;
 }
+
+void stream_limit_payload(struct stream *s, int64_t max_payload)
+{
+    s->options.max_payload = s->view.max_payload = max_payload;
+}

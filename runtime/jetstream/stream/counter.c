@@ -221,7 +221,7 @@ static enum verdict write_total(struct incoming *d, struct decimal last, struct 
         return refuse_no_memory(d);
     d->data = codec_out_slice(out);
     d->total = slice_make(out->ptr + at, end - at);
-    return d->hdr.len + d->data.len > (size_t)d->s->options.max_payload
+    return d->s->options.max_payload > 0 && d->hdr.len + d->data.len > (size_t)d->s->options.max_payload
                ? refuse(d, JS_ERR_STREAM_MESSAGE_EXCEEDS_MAXIMUM)
                : VERDICT_PASS;
 }

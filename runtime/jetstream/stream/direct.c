@@ -55,6 +55,8 @@ static const struct codec_json_field request_rows[] = {
 static const struct codec_json_table request_table =
     CODEC_JSON_TABLE("server.JSApiMsgGetRequest", struct request, request_rows);
 
+#define NO_SUBJECT SLICE_LIT("\r") /* a filter that no message matches */
+
 /* Why it makes no sense; NULL when it does. */
 static const char *check_request(const struct request *r)
 {
@@ -446,6 +448,10 @@ static const char *read_request(struct request *r, const struct stream_message *
     struct js_failure why = {0};
     if (!js_document_read(&request_table, r, m->data, false, &why))
         return why.error == JS_ERR_INSUFFICIENT_RESOURCES ? "500 Out Of Memory" : "408 Malformed Request";
+    for (size_t i = 0; i < r->multi_last.count; i++) {
+        if (r->multi_last.items[i].len == 0) /* To the store, an empty filter means all subjects. */
+            r->multi_last.items[i] = NO_SUBJECT;
+    }
     return subject == NULL ? check_request(r) : check_subject(r, *subject);
 }
 

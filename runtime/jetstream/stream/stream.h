@@ -220,12 +220,12 @@ struct stream_log {
 struct stream_options {
     const struct stream_config *config; /* validated; copied */
     int64_t created;
-    int64_t wall_offset;                /* the wall clock minus the monotonic clock */
-    slice domain;                       /* the JetStream domain; may be empty */
-    slice account;                      /* the account's name */
-    slice account_hash;                 /* for consumer_stream.account_hash */
-    bool ack_v2;                        /* for consumer_stream.ack_v2 */
-    int64_t max_payload;                /* the server's; bounds the size of a rewritten counter message */
+    int64_t wall_offset; /* the wall clock minus the monotonic clock */
+    slice domain;        /* the JetStream domain; may be empty */
+    slice account;       /* the account's name */
+    slice account_hash;  /* for consumer_stream.account_hash */
+    bool ack_v2;         /* for consumer_stream.ack_v2 */
+    int64_t max_payload; /* the server's; bounds a rewritten counter message; 0 or less: no limit */
     const struct memory_budget *memory; /* or NULL */
     int64_t max_pending;   /* the server's; bounds the bytes that one direct get sends; 0: 64 MiB */
     uint8_t hash_seed[16]; /* random */

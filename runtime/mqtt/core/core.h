@@ -25,9 +25,12 @@
 #include <midge/mqtt.h>
 
 enum {
-    MQTT_HASH = 8,             /* characters of a hash */
-    MQTT_TOKEN = 22,           /* characters of a unique token */
-    MQTT_NAME = 64,            /* bytes of a buffer for a name that is made of those */
+    MQTT_HASH = 8,   /* characters of a hash */
+    MQTT_TOKEN = 22, /* characters of a unique token */
+    MQTT_NAME = 64,  /* bytes of a buffer for a name that is made of those */
+    /* Bytes of a buffer for the subject of a session's record, and for a request that has it in JSON. */
+    MQTT_RECORD_SUBJECT = MQTT_DOMAIN_MAX + 3 * MQTT_NAME,
+    MQTT_RECORD_GET = 6 * MQTT_RECORD_SUBJECT,
     MQTT_ACK_WINDOW = 1024,    /* pending acknowledgements beyond which the server stops reading */
     MQTT_REFERENCE_MAX = 1024, /* bytes of a server reference */
 };
@@ -304,10 +307,10 @@ struct mqtt_account {
     atomic_uint subscribing; /* connections whose `subscribing` is set */
     atomic_uint reaping;     /* sessions that the reaper has open */
     atomic_bool had_records,
-        had_staged;         /* $MQTT_sess and $MQTT_qos2in were not empty when the account was opened */
-    char domain[MQTT_NAME]; /* the JetStream domain of requests; "": the local one */
-    bool has_domain;        /* a domain is configured, perhaps as "" */
-    char token[MQTT_NAME];  /* in the subjects of sessions: "" or "<domain>." */
+        had_staged; /* $MQTT_sess and $MQTT_qos2in were not empty when the account was opened */
+    char domain[MQTT_DOMAIN_MAX + 1];     /* the JetStream domain of requests; "": the local one */
+    bool has_domain;                      /* a domain is configured, perhaps as "" */
+    char token[MQTT_DOMAIN_MAX + 2];      /* in the subjects of sessions: "" or "<domain>." */
     struct mqtt_lane lanes[][MQTT_LANES]; /* by loop index; each belongs to its loop */
 };
 
@@ -354,7 +357,7 @@ struct mqtt_host {
     pthread_mutex_t lock;
     struct mqtt_settings settings; /* under the lock */
     atomic_uint max_ack_pending;   /* copies of the settings that are read without the lock */
-    _Atomic int64_t api_timeout, session_expiry;
+    _Atomic int64_t api_timeout, session_expiry, ack_wait;
     bool uses_consumers;
     struct mqtt_account *accounts;
     struct mqtt_request_table calls[NET_LOOPS_MAX]; /* by loop index; each belongs to its loop */

@@ -288,14 +288,16 @@ static uint64_t domain_hash(slice domain)
     return get_u64((const uint8_t *)hash);
 }
 
-/* Returns the domain that a PubAck names. A domain has no character that JSON would escape. */
+/* Returns the domain that a PubAck names, with its JSON escapes. */
 static slice domain_of(slice ack)
 {
     static const char key[] = "\"domain\":\"";
     const uint8_t *at = memmem(ack.ptr, ack.len, key, sizeof key - 1);
     slice rest = at == NULL ? SLICE_EMPTY : slice_from(ack, (size_t)(at - ack.ptr) + sizeof key - 1);
-    const uint8_t *end = rest.len == 0 ? NULL : memchr(rest.ptr, '"', rest.len);
-    return end == NULL ? SLICE_EMPTY : slice_first(rest, (size_t)(end - rest.ptr));
+    size_t end = 0;
+    while (end < rest.len && rest.ptr[end] != '"')
+        end += rest.ptr[end] == '\\' ? 2 : 1;
+    return end < rest.len ? slice_first(rest, end) : SLICE_EMPTY;
 }
 
 /* The subjects of stored messages name no domain, so the streams beyond a leaf link reply too. Only the reply

@@ -395,7 +395,7 @@ static unsigned hex_digit(uint8_t c)
 static void release(struct mqtt_ack *a, const struct mqtt_js_message *staged)
 {
     slice flags, subject;
-    char msg_id[2 * MQTT_NAME];
+    char msg_id[MQTT_RECORD_SUBJECT];
     a->staged = staged->seq;
     if (!codec_headers_get(staged->hdrs, SLICE_LIT("Nmqtt-Pub"), &flags) || flags.len == 0 ||
         flags.ptr[0] != '2' || !codec_headers_get(staged->hdrs, SLICE_LIT("Nmqtt-Subject"), &subject) ||

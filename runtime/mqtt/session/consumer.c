@@ -233,16 +233,21 @@ enum group_verb { GROUP_WRITE, GROUP_FIND, GROUP_PURGE };
 static void ask_group(struct mqtt_feed *f, enum group_verb verb, const char *kind, const char *session,
                       mqtt_session_reply_fn *fn)
 {
-    char last[2 * MQTT_NAME], subject[3 * MQTT_NAME], body[MQTT_RECORD_GET];
+    char last[2 * MQTT_NAME], subject[MQTT_RECORD_SUBJECT], body[MQTT_RECORD_GET];
     snprintf(last, sizeof last, "$share.%s%s.%s", f->consumer->durable, kind, session);
     struct mqtt_request q = {.kind = "MS",
                              .subject = mqtt_record_subject(f->session->account, last, subject)};
     if (verb == GROUP_FIND) {
         q = mqtt_record_get(f->session->account, last, body);
     } else if (verb == GROUP_PURGE) {
-        snprintf(body, sizeof body, "{\"filter\":\"%s\"}", subject);
-        q = (struct mqtt_request){
-            .kind = "SG", .subject = SLICE_LIT("$JS.API.STREAM.PURGE.$MQTT_sess"), .body = slice_str(body)};
+        struct codec_out out = codec_out_on(body, sizeof body);
+        struct codec_json_writer w = codec_json_writer_on(&out);
+        codec_json_object(&w);
+        codec_json_put_string(&w, "filter", q.subject);
+        codec_json_object_end(&w);
+        q = (struct mqtt_request){.kind = "SG",
+                                  .subject = SLICE_LIT("$JS.API.STREAM.PURGE.$MQTT_sess"),
+                                  .body = codec_out_slice(&out)};
     }
     mqtt_session_request(f->session, &q, fn, f);
 }

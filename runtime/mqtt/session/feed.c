@@ -103,9 +103,7 @@ struct mqtt_feed *mqtt_feed_new(struct mqtt_session *s, enum mqtt_feed_kind kind
     f->fresh = s->batch != NULL && kind != MQTT_FEED_QUEUE;
     if (existing != NULL)
         *f->consumer = *existing;
-    else if (kind == MQTT_FEED_QUEUE)
-        s->reading.ack_wait = mqtt_settings_now(s->account->host).ack_wait;
-    else
+    else if (kind != MQTT_FEED_QUEUE)
         new_consumer(f);
     struct mqtt_feed **list = list_of(f);
     if (list != NULL) {

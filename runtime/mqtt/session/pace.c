@@ -85,11 +85,18 @@ bool mqtt_entry_is_overdue(const struct mqtt_session *s, const struct mqtt_entry
            env_pipe_unsent(c->conn.pipe) == 0;
 }
 
+#define RESEND_CHECK_MAX (10 * MQTT_SECOND) /* so that a reload which lowers ack_wait takes effect soon */
+
+static int64_t queue_ack_wait(const struct mqtt_session *s)
+{
+    return atomic_load_explicit(&s->account->host->ack_wait, memory_order_relaxed);
+}
+
 static struct mqtt_entry *first_overdue(const struct mqtt_session *s)
 {
     const struct mqtt_entries *list = &s->queue.publishes;
     for (struct mqtt_entry *e = list->first; s->reader != NULL && e != list->unsent; e = e->next) {
-        if (e->source.feed == s->reader && !e->is_gone && mqtt_entry_is_overdue(s, e, s->reading.ack_wait))
+        if (e->source.feed == s->reader && !e->is_gone && mqtt_entry_is_overdue(s, e, queue_ack_wait(s)))
             return e;
     }
     return NULL;
@@ -131,7 +138,7 @@ static void on_resend_timer(void *ctx)
     if (s->closed)
         return;
     for (struct mqtt_entry *e = s->queue.releases.first; e != s->queue.releases.unsent; e = e->next) {
-        if (mqtt_entry_is_overdue(s, e, s->reading.ack_wait)) {
+        if (mqtt_entry_is_overdue(s, e, queue_ack_wait(s))) {
             mqtt_send_id(s->client, CODEC_MQTT_PUBREL, e->id, MQTT_OK);
             e->sent_at = s->loop->now;
         }
@@ -142,7 +149,9 @@ static void on_resend_timer(void *ctx)
 
 void mqtt_plan_resend(struct mqtt_session *s)
 {
+    int64_t wait = queue_ack_wait(s) / 4;
     if (s->reader != NULL && s->queue.by_id.count > 0 && s->queue.resend_timer.slot == 0 &&
         !mqtt_is_v5(s->client))
-        net_arm(s->loop, &s->queue.resend_timer, s->loop->now + s->reading.ack_wait / 4, on_resend_timer, s);
+        net_arm(s->loop, &s->queue.resend_timer,
+                s->loop->now + (wait < RESEND_CHECK_MAX ? wait : RESEND_CHECK_MAX), on_resend_timer, s);
 }

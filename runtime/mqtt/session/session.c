@@ -218,28 +218,32 @@ void mqtt_session_request(struct mqtt_session *s, const struct mqtt_request *q, 
 
 /* ---- the record ---- */
 
-slice mqtt_record_subject(const struct mqtt_account *a, const char *last, char out[3 * MQTT_NAME])
+slice mqtt_record_subject(const struct mqtt_account *a, const char *last, char out[MQTT_RECORD_SUBJECT])
 {
-    snprintf(out, (size_t)3 * MQTT_NAME, "$MQTT.sess.%s%s", a->token, last);
+    snprintf(out, MQTT_RECORD_SUBJECT, "$MQTT.sess.%s%s", a->token, last);
     return slice_str(out);
 }
 
 bool mqtt_request_next_record(struct mqtt_account *a, struct net_loop *l, uint64_t after, mqtt_reply_fn *fn,
                               void *ctx)
 {
-    char subject[3 * MQTT_NAME], body[4 * MQTT_NAME];
-    mqtt_record_subject(a, "*", subject);
-    snprintf(body, sizeof body, "{\"seq\":%llu,\"next_by_subj\":\"%s\"}", (unsigned long long)after + 1,
-             subject);
-    const struct mqtt_request q = {
-        .kind = "ML", .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_sess"), .body = slice_str(body)};
+    char subject[MQTT_RECORD_SUBJECT], room[MQTT_RECORD_GET];
+    struct codec_out body = codec_out_on(room, sizeof room);
+    struct codec_json_writer w = codec_json_writer_on(&body);
+    codec_json_object(&w);
+    codec_json_put_uint(&w, "seq", after + 1);
+    codec_json_put_string(&w, "next_by_subj", mqtt_record_subject(a, "*", subject));
+    codec_json_object_end(&w);
+    const struct mqtt_request q = {.kind = "ML",
+                                   .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_sess"),
+                                   .body = codec_out_slice(&body)};
     return mqtt_send_request(a, l, &q, fn, ctx);
 }
 
 struct mqtt_request mqtt_record_get(const struct mqtt_account *a, const char *hash,
                                     char room[MQTT_RECORD_GET])
 {
-    char subject[3 * MQTT_NAME];
+    char subject[MQTT_RECORD_SUBJECT];
     struct codec_out body = codec_out_on(room, MQTT_RECORD_GET);
     return (struct mqtt_request){.kind = "ML",
                                  .subject = SLICE_LIT("$JS.API.STREAM.MSG.GET.$MQTT_sess"),
@@ -320,7 +324,7 @@ static void on_saved(struct mqtt_session *s, void *required, struct mqtt_js_resp
 
 void mqtt_session_save(struct mqtt_session *s, bool required)
 {
-    char subject[3 * MQTT_NAME], hdr[96] = "";
+    char subject[MQTT_RECORD_SUBJECT], hdr[96] = "";
     s->save_required = s->save_required || required;
     s->save_again = s->saving || s->deletions > 0;
     if (s->save_again || s->abandoned)

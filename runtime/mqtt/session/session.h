@@ -247,9 +247,8 @@ struct mqtt_reading {
     /* The queue has refused the record `refused_at`. A later one may use `fence` instead of its sequence. */
     uint64_t refused_at, fence;
     uint64_t passed; /* the highest position of a filter when the reader last stopped */
-    int64_t ack_wait;
-    uint64_t rules; /* the hash of the user's read rules at the last `open` */
-    bool outdated;  /* the filters have changed since the request was sent */
+    uint64_t rules;  /* the hash of the user's read rules at the last `open` */
+    bool outdated;   /* the filters have changed since the request was sent */
 };
 
 /* A delivery or a probe: jetstream/mqtt_queues/wire.h. */
@@ -588,7 +587,6 @@ void mqtt_session_empty(struct mqtt_session *s);
 bool mqtt_request_next_record(struct mqtt_account *a, struct net_loop *l, uint64_t after, mqtt_reply_fn *fn,
                               void *ctx);
 /* Returns the request for the record with this hash. Its body is in `room`. */
-enum { MQTT_RECORD_GET = 4 * MQTT_NAME };
 struct mqtt_request mqtt_record_get(const struct mqtt_account *a, const char *hash,
                                     char room[MQTT_RECORD_GET]);
 /* Judges the response to that request for a bound session. Returns MQTT_DONE if no other server has written
@@ -624,7 +622,7 @@ void mqtt_session_load(struct mqtt_session *s, mqtt_session_reply_fn *fn, void *
  * decides. */
 void mqtt_session_save(struct mqtt_session *s, bool required);
 /* Writes "$MQTT.sess.", the domain and `last` into `out`, and returns that subject. */
-slice mqtt_record_subject(const struct mqtt_account *a, const char *last, char out[3 * MQTT_NAME]);
+slice mqtt_record_subject(const struct mqtt_account *a, const char *last, char out[MQTT_RECORD_SUBJECT]);
 /* Appends the subject of the session's staged QoS 2 messages, up to the packet id. */
 void mqtt_put_stage_prefix(const struct mqtt_session *s, struct codec_out *out);
 

@@ -65,15 +65,18 @@ static void end_building(struct mqtt_account *a, const char *error)
 
 static slice stream_config(const struct mqtt_account *a, const struct stream_spec *s, char *out, size_t size)
 {
-    char subjects[2 * MQTT_NAME];
+    char subjects[MQTT_RECORD_SUBJECT], quoted[MQTT_RECORD_GET];
+    struct codec_out json = codec_out_on(quoted, sizeof quoted);
+    struct codec_json_writer w = codec_json_writer_on(&json);
     snprintf(subjects, sizeof subjects, "%s%s>", s->subjects, s == specs ? a->token : "");
-    int n =
-        snprintf(out, size,
-                 "{\"name\":\"%s\",\"subjects\":[\"%s\"],\"retention\":\"%s\",\"max_consumers\":0,"
-                 "\"max_msgs\":0,\"max_bytes\":0,\"max_age\":0,\"max_msgs_per_subject\":%d,"
-                 "\"discard\":\"%s\",\"storage\":\"file\",\"num_replicas\":%lld%s}",
-                 s->name, subjects, s->retention, s->per_subject, s->discard, (long long)a->building.replicas,
-                 s->new_per_subject ? ",\"discard_new_per_subject\":true" : "");
+    codec_json_string(&w, slice_str(subjects));
+    int n = snprintf(out, size,
+                     "{\"name\":\"%s\",\"subjects\":[%.*s],\"retention\":\"%s\",\"max_consumers\":0,"
+                     "\"max_msgs\":0,\"max_bytes\":0,\"max_age\":0,\"max_msgs_per_subject\":%d,"
+                     "\"discard\":\"%s\",\"storage\":\"file\",\"num_replicas\":%lld%s}",
+                     s->name, LOG_SLICE(codec_out_slice(&json)), s->retention, s->per_subject, s->discard,
+                     (long long)a->building.replicas,
+                     s->new_per_subject ? ",\"discard_new_per_subject\":true" : "");
     return slice_make(out, (size_t)n);
 }
 
@@ -115,7 +118,7 @@ static bool lower_replicas(struct mqtt_account *a, int64_t code)
 
 static void log_creating(const struct mqtt_account *a, int64_t replicas)
 {
-    char domain[MQTT_NAME + 16] = "";
+    char domain[MQTT_DOMAIN_MAX + 16] = "";
     if (a->domain[0] != '\0')
         snprintf(domain, sizeof domain, " in domain \"%s\"", a->domain);
     log_inf(a->host->clients->log,
@@ -145,7 +148,7 @@ static const struct codec_json_table info_table =
  * lock. */
 static void adopt_token(struct mqtt_account *a, slice json)
 {
-    uint8_t room[4 * MQTT_NAME];
+    uint8_t room[MQTT_RECORD_SUBJECT];
     struct codec_arena arena = codec_arena_on(room, sizeof room);
     const struct codec_json_options options = {.arena = &arena};
     struct codec_json_error error;
@@ -247,7 +250,7 @@ static void restore_queues(struct mqtt_account *a)
 static void ask_next(struct mqtt_account *a)
 {
     const struct mqtt_building *b = &a->building;
-    char subject[2 * MQTT_NAME], body[1024];
+    char subject[2 * MQTT_NAME], body[MQTT_RECORD_GET + 512];
     if (b->at == SPECS) {
         restore_queues(a);
         return;
@@ -370,7 +373,7 @@ struct mqtt_account *mqtt_account_of(struct mqtt_host *h, struct account *accoun
 void mqtt_account_discover(struct mqtt_host *h, struct net_loop *l, struct account *account)
 {
     struct mqtt_account probe = {.host = h, .account = account};
-    char subject[3 * MQTT_NAME];
+    char subject[MQTT_RECORD_SUBJECT];
     pthread_mutex_lock(&h->lock);
     choose_domain(&probe);
     pthread_mutex_unlock(&h->lock);

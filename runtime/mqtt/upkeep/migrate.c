@@ -85,7 +85,7 @@ static void on_stored(void *ctx, const struct mqtt_reply *r)
 static bool store(struct mqtt_migration *g, slice json)
 {
     uint8_t room[1024];
-    char subject[2 * MQTT_NAME], hash[MQTT_HASH + 1];
+    char subject[MQTT_RECORD_SUBJECT], hash[MQTT_HASH + 1];
     struct record record = {0};
     struct codec_arena arena = codec_arena_on(room, sizeof room);
     const struct codec_json_options options = {.arena = &arena};

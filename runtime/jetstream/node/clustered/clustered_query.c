@@ -4,6 +4,7 @@
 #include "jetstream/node/clustered/clustered_api.h"
 #include "jetstream/node/clustered/clustered_backup.h"
 #include "jetstream/node/clustered/clustered_converge.h"
+#include "jetstream/node/core/account_subject.h"
 #include "jetstream/node/requests/requests.h"
 
 #include <midge/subject.h>
@@ -49,9 +50,9 @@ void js_clustered_send_query(struct js_clustered *c, const char token[TOKEN], co
     char reply[48];
     int len = snprintf(reply, sizeof(reply), "$SYS._INBOX.%s.%.*s", c->self, TOKEN, token);
     bool consumer = w->consumer.len > 0;
-    struct codec_out subject =
-        js_format("$JSC.%s.%.*s.%.*s%s%.*s", consumer ? "CI" : "SI", ROOT_TEXT(w->account),
-                  ROOT_TEXT(w->stream), consumer ? "." : "", ROOT_TEXT(w->consumer));
+    struct codec_out subject = js_account_subject(consumer ? "$JSC.CI." : "$JSC.SI.", w->account, w->stream);
+    codec_out_put(&subject, consumer ? SLICE_LIT(".") : SLICE_EMPTY);
+    codec_out_put(&subject, w->consumer);
     if (codec_out_ok(&subject))
         js_clustered_publish(c, codec_out_slice(&subject), slice_make(reply, (size_t)len), body);
     free(subject.ptr);
@@ -158,12 +159,9 @@ static bool split(slice subject, bool consumer, slice part[3])
     return true;
 }
 
-void js_clustered_on_query(struct js_clustered *c, const struct internal_msg *l, bool consumer)
+static void serve_query(struct js_clustered *c, const struct internal_msg *l, bool consumer,
+                        const slice part[3])
 {
-    JS_ASSERT_API_LOOP(c->node);
-    slice part[3] = {SLICE_EMPTY, SLICE_EMPTY, SLICE_EMPTY};
-    if (l->reply.len == 0 || !split(l->subject, consumer, part))
-        return;
     const struct asset_stream *s = meta_engine_stream(c->table, part[0], part[1]);
     const struct asset_consumer *a = s == NULL || !consumer ? NULL : names_get(&s->consumers, part[2]);
     /* An asset that was removed during staging has no `now`. */
@@ -177,4 +175,16 @@ void js_clustered_on_query(struct js_clustered *c, const struct internal_msg *l,
     const struct js_api_request r = {
         .account = part[0], .subject = l->subject, .reply = l->reply, .reply_in = c->system->name};
     js_api_describe(c->node->api, &r, part[1], part[2], js_node_wall(c->node));
+}
+
+void js_clustered_on_query(struct js_clustered *c, const struct internal_msg *l, bool consumer)
+{
+    JS_ASSERT_API_LOOP(c->node);
+    slice part[3] = {SLICE_EMPTY, SLICE_EMPTY, SLICE_EMPTY};
+    struct codec_out room = js_out();
+    if (l->reply.len == 0 || !split(l->subject, consumer, part))
+        return;
+    part[0] = accounts_name_in_subject(accounts_now(c->node->options.accounts), part[0], &room);
+    serve_query(c, l, consumer, part);
+    free(room.ptr);
 }

@@ -2,6 +2,7 @@
 
 #include "jetstream/node/clustered/clustered_api.h"
 #include "jetstream/node/clustered/clustered_meta.h"
+#include "jetstream/node/core/account_subject.h"
 #include "jetstream/node/hosted/hosted_stream.h"
 
 #define STEP_NS (250 * NS_PER_MS)
@@ -66,11 +67,10 @@ static void follow_growth(const struct js_clustered *c, struct js_account *a, st
     }
 }
 
-void js_clustered_usage_receive(struct js_clustered *c, slice subject, slice body)
+/* `key` is the account's name, a dot and the sender's peer ID. */
+static void take_report(struct js_clustered *c, slice key, slice body)
 {
-    JS_ASSERT_API_LOOP(c->node);
     const struct raft_status members = members_of(c);
-    slice key = slice_from(subject, sizeof("$JSC.ARU.") - 1);
     struct usage_report usage = {0};
     if (key.len < 10 || key.ptr[key.len - 9] != '.' || slice_eq_str(slice_from(key, key.len - 8), c->self))
         return;
@@ -96,6 +96,21 @@ void js_clustered_usage_receive(struct js_clustered *c, slice subject, slice bod
         return;
     usage_report_apply(&a->usage, sum_reports(c, a->account->name));
     follow_growth(c, a, r);
+}
+
+void js_clustered_usage_receive(struct js_clustered *c, slice subject, slice body)
+{
+    JS_ASSERT_API_LOOP(c->node);
+    struct codec_out unescaped = js_out();
+    slice key = slice_from(subject, sizeof("$JSC.ARU.") - 1),
+          text = slice_first(key, key.len < 9 ? 0 : key.len - 9);
+    if (!slice_eq(accounts_name_in_subject(accounts_now(c->node->options.accounts), text, &unescaped),
+                  text)) {
+        codec_out_put(&unescaped, slice_from(key, text.len));
+        key = codec_out_ok(&unescaped) ? codec_out_slice(&unescaped) : SLICE_EMPTY;
+    }
+    take_report(c, key, body);
+    free(unescaped.ptr);
 }
 
 void js_clustered_usage_add(const struct js_clustered *c, slice account, unsigned tier, struct js_usage *to)
@@ -144,7 +159,7 @@ static void publish_report(struct js_clustered *c, struct js_account *a, bool ne
         return;
     a->usage_rounds = 0;
     memcpy(a->sent_usage, body, sizeof body);
-    struct codec_out subject = js_format("$JSC.ARU.%.*s.%s", ROOT_TEXT(a->account->name), c->self);
+    struct codec_out subject = js_account_subject("$JSC.ARU.", a->account->name, slice_str(c->self));
     if (codec_out_ok(&subject))
         js_clustered_publish(c, codec_out_slice(&subject), SLICE_EMPTY, slice_make(body, len));
     free(subject.ptr);

@@ -107,7 +107,7 @@ static enum store_rc open_source(struct hosted_stream *h, const struct stream_co
                                    .dir = h->restored,
                                    .name = slice_str(h->name),
                                    .keys = node->keys,
-                                   .block_size = hosted_block_size(node, c),
+                                   .block_size = hosted_block_size(h->shard->node, c),
                                    .sync = STORE_SYNC_NEVER,
                                    .now = js_shard_wall(h->shard)};
     o.keys.info = h->account->name;

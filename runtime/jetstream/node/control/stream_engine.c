@@ -109,7 +109,6 @@ struct stream *hosted_engine_new(struct hosted_stream *h, const struct stream_co
 {
     struct js_node *node = h->shard->node;
     char hash[8];
-    assert(node->options.max_payload > 0 && node->options.max_pending > 0);
     hash_name8(h->account->name, hash);
     struct stream_options o = {.config = c,
                                .created = created,
@@ -118,7 +117,7 @@ struct stream *hosted_engine_new(struct hosted_stream *h, const struct stream_co
                                .account = h->account->name,
                                .account_hash = slice_make(hash, sizeof hash),
                                .ack_v2 = node->options.ack_v2,
-                               .max_payload = node->options.max_payload,
+                               .max_payload = atomic_load(&node->max_payload),
                                .memory = node->options.env->memory,
                                .max_pending = node->options.max_pending,
                                .find_zone = find_zone,

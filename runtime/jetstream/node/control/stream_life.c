@@ -77,7 +77,7 @@ struct file_store_options hosted_store_options(const struct hosted_stream *h, co
                                    .limits = h->replica != NULL ? stream_replica_store_limits(c)
                                                                 : stream_store_limits(c),
                                    .keys = node->keys,
-                                   .block_size = hosted_block_size(node, c),
+                                   .block_size = hosted_block_size(h->shard->node, c),
                                    .first_seq = first_seq_of(h, c),
                                    .sync = sync_of(h, c),
                                    .sync_interval_ns = node->sync_interval_ns,

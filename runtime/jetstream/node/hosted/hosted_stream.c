@@ -45,9 +45,9 @@ void hosted_stream_wake(struct hosted_stream *h)
         net_soon(h->shard->loop, &h->turn);
 }
 
-uint64_t hosted_block_size(const struct js_node_options *node, const struct stream_config *c)
+uint64_t hosted_block_size(const struct js_node *node, const struct stream_config *c)
 {
-    return stream_block_size(c, (int32_t)node->max_payload, node->keys.key.len > 0);
+    return stream_block_size(c, (int32_t)atomic_load(&node->max_payload), node->options.keys.key.len > 0);
 }
 
 /* ---- requests ---- */
@@ -229,8 +229,10 @@ struct stream_batch_limits hosted_batch_limits(const struct js_node *n)
 void hosted_stream_reload(struct hosted_stream *h)
 {
     JS_ASSERT_OWNER(h->shard);
-    if (h->engine != NULL)
+    if (h->engine != NULL) {
         stream_limit_batches(h->engine, hosted_batch_limits(h->shard->node));
+        stream_limit_payload(h->engine, atomic_load(&h->shard->node->max_payload));
+    }
     for (size_t i = 0; i < h->subs.count; i++) {
         if (h->subs.subjects[i] != NULL && !internal_sub_follow(&h->box, h->account, h->subs.subjects[i]))
             log_err(h->shard->node->options.log, "out of memory: stream %s misses imported messages",

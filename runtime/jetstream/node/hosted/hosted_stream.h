@@ -240,7 +240,7 @@ int64_t hosted_wall_offset(const struct hosted_stream *);
 struct stream_batch_limits hosted_batch_limits(const struct js_node *);
 
 /* [any] Returns the block size, in bytes, of a file store with that configuration. */
-uint64_t hosted_block_size(const struct js_node_options *, const struct stream_config *);
+uint64_t hosted_block_size(const struct js_node *, const struct stream_config *);
 
 /* ---- marks; clustered_marks.c sends them ---- */
 

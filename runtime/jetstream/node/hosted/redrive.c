@@ -1,7 +1,8 @@
 #include "jetstream/consumer/dead_copy.h"
+#include "jetstream/node/core/account_subject.h"
 #include "jetstream/node/hosted/hosted.h"
 
-#define REDRIVE_SUBJECT "$JSC.REDRIVE.%.*s.%s"
+#define REDRIVE_PREFIX "$JSC.REDRIVE." /* The account and the stream follow. */
 
 bool hosted_redrive_listen(struct hosted_stream *h, bool leads, uint32_t tag)
 {
@@ -13,7 +14,7 @@ bool hosted_redrive_listen(struct hosted_stream *h, bool leads, uint32_t tag)
     }
     if (system == NULL || h->subs.redrives != NULL)
         return true;
-    struct codec_out subject = js_format(REDRIVE_SUBJECT, ROOT_TEXT(h->account->name), h->name);
+    struct codec_out subject = js_account_subject(REDRIVE_PREFIX, h->account->name, slice_str(h->name));
     if (codec_out_ok(&subject))
         h->subs.redrives =
             internal_sub_subscribe(&h->box, system, codec_out_slice(&subject), SLICE_EMPTY, tag);
@@ -37,7 +38,7 @@ bool hosted_redrive_send(struct hosted_stream *h, const struct consumer_message 
         return hosted_redrive_take(h, &own, js_shard_now(h->shard));
     }
     struct account *system = js_node_system(h->shard->node);
-    struct codec_out to = js_format(REDRIVE_SUBJECT, ROOT_TEXT(h->account->name), h->name);
+    struct codec_out to = js_account_subject(REDRIVE_PREFIX, h->account->name, slice_str(h->name));
     const struct js_outgoing out = {
         .to = codec_out_slice(&to), .reply = reply, .hdr = m->hdr, .data = m->data, .after = h->account};
     bool sent = system != NULL && codec_out_ok(&to) && js_shard_send(h->shard, system, &out) == DELIVERY_YES;

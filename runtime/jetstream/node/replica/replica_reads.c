@@ -1,5 +1,6 @@
 #include "codec/line_number.h"
 #include "jetstream/group_log/peer_state.h"
+#include "jetstream/node/core/account_subject.h"
 #include "jetstream/node/replica/replica_private.h"
 #include "store/format/bytes.h"
 
@@ -96,7 +97,7 @@ static void request_sequences(void *ctx, uint32_t number)
     struct replica_reads *r = ctx;
     char reply[READS_INBOX];
     struct codec_out subject =
-        js_format("$JSC.SI.%.*s.%s", ROOT_TEXT(r->stream->account->name), r->stream->name);
+        js_account_subject("$JSC.SI.", r->stream->account->name, slice_str(r->stream->name));
     if (codec_out_ok(&subject) && open_inbox(r, number, reply))
         send_system(r, codec_out_slice(&subject), slice_str(reply), SLICE_LIT("{\"state\":true}"));
     free(subject.ptr);

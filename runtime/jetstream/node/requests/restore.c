@@ -551,23 +551,24 @@ static bool prepare(struct js_restore *r, const struct js_task *t)
     s->host = r->node->api_shard->host;
     s->host.port = NULL;
     s->host.cache = NULL;
-    s->options = (struct restore_options){.store = {.host = &s->host,
-                                                    .dir = s->place,
-                                                    .name = slice_str(r->name),
-                                                    .meta = codec_out_slice(&s->meta),
-                                                    .limits = {.allow_ttl = r->config.allow_msg_ttl},
-                                                    .keys = o->keys,
-                                                    .block_size = hosted_block_size(o, &r->config),
-                                                    .compress = r->config.compression == COMPRESSION_S2,
-                                                    .track_subjects = true,
-                                                    .allow_schedules = r->config.allow_msg_schedules,
-                                                    .now = t->created},
-                                          .staging = s->staging,
-                                          .account = r->account->account->name,
-                                          .max_payload = o->max_payload,
-                                          .for_memory = r->config.storage == STORE_MEMORY,
-                                          .admit = admit,
-                                          .ctx = r};
+    s->options =
+        (struct restore_options){.store = {.host = &s->host,
+                                           .dir = s->place,
+                                           .name = slice_str(r->name),
+                                           .meta = codec_out_slice(&s->meta),
+                                           .limits = {.allow_ttl = r->config.allow_msg_ttl},
+                                           .keys = o->keys,
+                                           .block_size = hosted_block_size(r->account->node, &r->config),
+                                           .compress = r->config.compression == COMPRESSION_S2,
+                                           .track_subjects = true,
+                                           .allow_schedules = r->config.allow_msg_schedules,
+                                           .now = t->created},
+                                 .staging = s->staging,
+                                 .account = r->account->account->name,
+                                 .max_payload = atomic_load(&r->account->node->max_payload),
+                                 .for_memory = r->config.storage == STORE_MEMORY,
+                                 .admit = admit,
+                                 .ctx = r};
     s->options.store.keys.info = r->account->account->name;
     return codec_out_ok(&s->meta) && codec_out_ok(&r->client) && prepare_tier(r) &&
            (!s->assigned || set_marks(r));

@@ -156,7 +156,7 @@ static void test_tls(void)
          "authorization timeout = 6|tls timeout = 5|tls = enabled|1 pinned_certs|Client TLS handshake first: "
          "true|"
          "Client TLS handshake first fallback delay: 50ms|write_deadline = 1s|max_traced_msg_len = 5",
-         OPTIONS_AREA_CLIENTS | OPTIONS_AREA_TLS | OPTIONS_AREA_PINS},
+         OPTIONS_AREA_CLIENTS | OPTIONS_AREA_TLS},
         {"tls {" T "}", "tls {" T ", verify: true, ca_file: certs/ca.pem}", "tls = enabled",
          OPTIONS_AREA_TLS},
         {"tls {" T "}", "tls {" T ", min_version: \"1.3\"}", "tls = enabled", OPTIONS_AREA_TLS},
@@ -165,8 +165,7 @@ static void test_tls(void)
         {"tls {" T "}", "tls {" T ", timeout: 2.5}", "authorization timeout = 3.5|tls timeout = 2.5",
          OPTIONS_AREA_CLIENTS | OPTIONS_AREA_TLS},
         {"tls {" T ", pinned_certs: [\"" PIN "\"]}", "",
-         "authorization timeout = 2|tls = disabled|0 pinned_certs",
-         OPTIONS_AREA_CLIENTS | OPTIONS_AREA_TLS | OPTIONS_AREA_PINS},
+         "authorization timeout = 2|tls = disabled|0 pinned_certs", OPTIONS_AREA_CLIENTS | OPTIONS_AREA_TLS},
         {"tls {" T "}", "tls {" T ", handshake_first: true}", "Client TLS handshake first: true",
          OPTIONS_AREA_TLS},
         {"tls {" T ", first: auto}", "tls {" T ", first: \"1s\"}",

@@ -129,6 +129,9 @@ static void put_row(FILE *out, const struct opt_key *key)
                                            [OPT_RELOAD_RESTART_CUSTOM] = "no",
                                            [OPT_RELOAD_PARTLY] = "partly",
                                            [OPT_RELOAD_AS_PARENT] = "as parent"};
+    static const char *const reaches[] = {
+        [OPT_FOLLOW] = "follow", [OPT_MAY_CLOSE] = "may close", [OPT_KEEP] = "keep", [OPT_UNRELATED] = "-"};
+    bool reloads = key->reload != OPT_RELOAD_RESTART && key->reload != OPT_RELOAD_RESTART_CUSTOM;
     slice name;
     fprintf(out, "| `%.*s` | ", S(opt_key_name(key, 0)));
     if (key->block == NULL) {
@@ -140,7 +143,7 @@ static void put_row(FILE *out, const struct opt_key *key)
     }
     fputs(" | ", out);
     put_default(out, key);
-    fprintf(out, " | %s | %s", policies[key->reload], key->doc);
+    fprintf(out, " | %s | %s | %s", policies[key->reload], reloads ? reaches[key->reach] : "-", key->doc);
     for (size_t i = 1; (name = opt_key_name(key, i)).len > 0; i++)
         fprintf(out, "%s `%.*s`%s", i == 1 ? " Also:" : "", S(name),
                 opt_key_name(key, i + 1).len > 0 ? "," : ".");
@@ -154,10 +157,10 @@ static char *reference(void)
     FILE *out = open_memstream(&text, &len);
     config_folder_need(out != NULL, "open_memstream");
     for (size_t b = 0; b < block_count; b++) {
-        fprintf(
-            out,
-            "\n### %s\n\n| Key | Type | Default | Reload | Description |\n| --- | --- | --- | --- | --- |\n",
-            blocks[b]->title);
+        fprintf(out,
+                "\n### %s\n\n| Key | Type | Default | Reload | Open connections | Description |\n"
+                "| --- | --- | --- | --- | --- | --- |\n",
+                blocks[b]->title);
         for (size_t i = 0; i < blocks[b]->count; i++)
             put_row(out, &blocks[b]->keys[i]);
     }

@@ -1,0 +1,23 @@
+/* account_subject.h: writes the subjects between JetStream servers that name an account. Any thread may use
+ * it. accounts_name_in_subject reads the name back. */
+#ifndef JETSTREAM_NODE_CORE_ACCOUNT_SUBJECT_H
+#define JETSTREAM_NODE_CORE_ACCOUNT_SUBJECT_H
+
+#include "base/name_escape.h"
+#include "jetstream/config/document.h"
+
+/* Returns PREFIX, the account, a dot and `token`. The caller checks it with codec_out_ok, and frees `ptr`. */
+static inline struct codec_out js_account_subject(const char *prefix, slice account, slice token)
+{
+    struct codec_out out = js_out();
+    codec_out_put(&out, slice_str(prefix));
+    if (slice_eq_str(account, "PING")) /* It has no other meaning here, and the Go server expects it. */
+        codec_out_put(&out, account);
+    else
+        name_put(&out, account, NAME_IN_SUBJECT);
+    codec_out_put(&out, SLICE_LIT("."));
+    codec_out_put(&out, token);
+    return out;
+}
+
+#endif
