@@ -58,7 +58,7 @@ groups:
         labels: {severity: critical, problem: member_unfit}
         annotations:
           summary: "Server {{ $labels.instance }} cannot take its part in JetStream."
-          description: "Remove the cause that the problem names."
+          description: "Remove the cause that the problem names. If the disk has failed, stop this server, and start it again with a working or an empty volume."
 
       - alert: MidgeHubUnreachable
         expr: max by (job, instance, subject) (gnatsd_problem_item{problem="hub_unreachable"}) > 0
@@ -255,7 +255,7 @@ groups:
         labels: {severity: critical, problem: stream_failed}
         annotations:
           summary: "Streams ({{ $value }}) have failed."
-          description: "Check the disk. `midge store verify` examines the files."
+          description: "Check the disk; `midge store verify` examines the files. In a cluster, stop a server whose disk has failed, and replace its volume."
 
       - alert: MidgeStreamNotReady
         expr: max by (job, cluster) (gnatsd_problems{problem="stream_not_ready"}) > 0

@@ -103,7 +103,8 @@ const struct problem_row problem_table[PROBLEMS] = {
             .condition =
                 "The store directory is gone, or the server is not a current member of the meta group: it "
                 "lags, was removed, has a wrong clock, or waits for the cluster to adopt its streams.",
-            .advice = "Remove the cause that the problem names.",
+            .advice = "Remove the cause that the problem names. If the disk has failed, stop this server, "
+                      "and start it again with a working or an empty volume.",
             .page = "clustering.md#failures",
             .alert = "MidgeMemberUnfit",
             .alert_minutes = 2,
@@ -440,7 +441,8 @@ const struct problem_row problem_table[PROBLEMS] = {
             .one = "has failed",
             .several = "have failed",
             .condition = "The stream could not be recovered, cannot write, or has files that cannot be read.",
-            .advice = "Check the disk. `midge store verify` examines the files.",
+            .advice = "Check the disk; `midge store verify` examines the files. In a cluster, stop a server "
+                      "whose disk has failed, and replace its volume.",
             .alert = "MidgeStreamFailed",
             .alert_minutes = 1,
         },

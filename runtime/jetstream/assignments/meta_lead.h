@@ -133,6 +133,16 @@ bool meta_lead_expire_consumer(struct meta_lead *, slice body, struct js_failure
  * false. Returns the size of the JSON, which it compresses if there is a state. */
 size_t meta_consumer_request_write(struct codec_out *, const struct asset_stream *, slice name,
                                    int64_t created, const struct consumer_config *, slice state);
+struct asset_name;
+/* A server that cannot serve a consumer with one replica has stopped it, and sends its state on this subject
+ * after $SYS.JSC. The Go server and earlier releases ignore that. */
+#define META_MOVE_REQUEST "CONSUMER.ASSIGNMENT.MOVE"
+/* Assigns the consumer, with that state, to another server of its stream. It ignores a request that is
+ * invalid or obsolete, or if no other server can serve. */
+bool meta_lead_move_consumer(struct meta_lead *, slice body, struct js_failure *);
+/* [any server] Appends the body of such a request. `group` is the name in the consumer's assignment, and
+ * `state` is JSON. After an allocation failure codec_out_ok is false. */
+void meta_move_request_write(struct codec_out *, const struct asset_name *, slice group, slice state);
 /* [any server] Returns whether all members can read an entry of `size` bytes, which has `json` bytes before
  * its compression. The failure names the size and the limit. */
 bool meta_entry_fits(size_t size, size_t json, bool has_older_member, struct js_failure *);

@@ -79,7 +79,8 @@ void js_node_on_event(struct js_event *e)
         js_reopen_reset(r);
         return;
     case JS_EVENT_WRITE_FAILED:
-        js_reopen_schedule(r->account, r->stream, r->identity, true);
+    case JS_EVENT_RECOVERED:
+        js_reopen_schedule(r->account, r->stream, r->identity, e->kind == JS_EVENT_WRITE_FAILED);
         return;
     case JS_EVENT_MEMBERS_DIFFER:
         js_converge_request(r->account, r->stream, r->consumer);

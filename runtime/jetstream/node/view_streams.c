@@ -1,6 +1,7 @@
 /* Finds the problems of a shard's streams and consumers (view_problems.h). */
 #include "jetstream/node/view_problems.h"
 
+#include "delivery/api_guard.h"
 #include "jetstream/consumer/problems.h"
 #include "jetstream/node/consumers/consumer_replica.h"
 #include "jetstream/node/hosted/hosted.h"
@@ -11,6 +12,7 @@
 #include "jetstream/stream/tiering.h"
 
 #define ITEMS_PER_STEP 256 /* streams and consumers; a stream's consumers are not divided */
+#define WITHHELD_LASTS (60 * NS_PER_SECOND)
 
 /* Returns the reason why the stream is not whole, or cannot write, release messages or fire a schedule, or
  * NULL. */
@@ -153,8 +155,11 @@ static size_t check_consumers(const struct hosted_stream *h, struct finding abou
             continue;
         const char *why = consumer_replica_health_error(r, text);
         bool has_leader = !consumer_replica_is_follower(r) || js_group_is_led_elsewhere(r->member.group);
-        /* A replica whose log has failed does not see the others, and the stream reports that disk. */
-        has_leader = has_leader || (stream_fails && js_group_state(r->member.group).role == RAFT_CLOSED);
+        /* A replica whose log has failed does not see the others. The stream or a sound member reports more.
+         */
+        has_leader = has_leader ||
+                     (js_group_state(r->member.group).role == RAFT_CLOSED &&
+                      (stream_fails || js_group_has_sound_peer(r->member.node->cluster, r->member.group)));
         about.consumer = slice_str(r->name);
         about.passes_probe = stream_fails || why == NULL;
         if (why != NULL || !has_leader)
@@ -174,6 +179,7 @@ static size_t check_stream(const struct hosted_stream *h, const struct finding_s
     if (!hosted_stream_is_open(h))
         return 1;
     check_publishes(h, about, sink);
+    check_targets(h, about, sink);
     hosted_source_find_problems(h, about, sink);
     hosted_queues_find_problems(h, sink);
     size_t consumers = check_consumers(h, about, fails, sink);

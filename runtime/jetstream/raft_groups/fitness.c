@@ -22,7 +22,7 @@
 enum {
     CHECKS_TO_BE_SLOW = 1,
     CHECKS_TO_BE_HUNG = 4,
-    CHECKS_TO_BE_FULL = 3, /* Other full disks are reported meanwhile. */
+    CHECKS_TO_GIVE_UP = 3, /* Other full or failing disks are reported meanwhile. */
     LAGS_MAX = 1024,       /* in a report; with more, all streams count as lagging */
 };
 
@@ -51,7 +51,32 @@ bool js_peer_can_serve(const struct js_peer *p, uint64_t stream)
            (stream == JS_NO_STREAM || !names_stream(p->report, stream));
 }
 
+bool js_peer_has_failed(const struct js_peer *p)
+{
+    return p != NULL && p->report != NULL && (p->report->flags & REPORT_FAILED) != 0;
+}
+
+bool js_peer_is_sound(const struct js_peer *p)
+{
+    return p != NULL && p->online && !js_peer_has_failed(p);
+}
+
+bool js_cluster_disk_fails(const struct js_cluster *c)
+{
+    return atomic_load(&c->fitness.disk_fails);
+}
+
 /* ---- groups ---- */
+
+bool js_group_has_sound_peer(const struct js_cluster *c, const struct raft_group *g)
+{
+    const struct raft_status s = js_group_state(g);
+    for (uint32_t i = 0; i < s.peers.count; i++) {
+        if (s.peers.ids[i] != c->self && js_peer_is_sound(js_peers_find(js_cluster_peers(c), s.peers.ids[i])))
+            return true;
+    }
+    return false;
+}
 
 void js_cluster_set_lag(struct js_cluster *c, struct js_lag *lag, bool lags, int64_t now)
 {
@@ -90,14 +115,21 @@ bool js_group_has_able_peer(const struct js_cluster *c, const struct raft_group 
     return false;
 }
 
+bool js_group_prefers_peer(const struct js_cluster *c, const struct raft_group *g)
+{
+    return !js_group_member_can_serve(c, g, c->self) && js_group_has_able_peer(c, g);
+}
+
 bool js_group_review(struct js_cluster *c, struct raft_group *g, const struct js_lag *lag)
 {
     const struct raft_status s = js_group_state(g);
-    bool yields = !js_group_member_can_serve(c, g, c->self) && js_group_has_able_peer(c, g);
+    bool yields = js_group_prefers_peer(c, g);
+    if (s.role == RAFT_CLOSED)
+        atomic_store(&c->fitness.has_closed, true);
     if (yields != s.yields)
         js_group_event(g, (struct raft_event){.type = RAFT_EV_YIELD, .on = yields});
     bool lags = lag != NULL && lag->since != 0 && raft_group_now(g) - lag->since >= LAG_TOLERATED;
-    return yields && s.role == RAFT_LEADER && (lags || atomic_load(&c->fitness.disk_fails));
+    return yields && s.role == RAFT_LEADER && (lags || js_cluster_disk_fails(c));
 }
 
 /* ---- reports ---- */
@@ -193,12 +225,15 @@ static void check_disk(struct js_cluster *c, struct js_disk_state disk)
     if (!hangs && hung)
         log_inf(c->options.log, "JetStream's disk completes writes again");
     f->stalled_checks = disk.stalled_checks;
-    f->full_checks = disk.is_full ? f->full_checks + (f->full_checks < CHECKS_TO_BE_FULL) : 0;
-    bool has_failed = disk.failed_jobs != f->failed_jobs || js_group_state(c->meta.group).role == RAFT_CLOSED;
+    bool has_failed = atomic_exchange(&f->has_closed, false) || disk.failed_jobs != f->failed_jobs ||
+                      js_group_state(c->meta.group).role == RAFT_CLOSED;
     f->failed_jobs = disk.failed_jobs;
+    f->bad_checks = disk.is_full || has_failed ? f->bad_checks + (f->bad_checks < CHECKS_TO_GIVE_UP) : 0;
     if (disk.is_full || has_failed || disk.stalled_checks >= CHECKS_TO_BE_SLOW)
         f->trouble_until = c->api_loop->now + TROUBLE_LASTS;
-    atomic_store(&f->disk_fails, hangs || f->full_checks == CHECKS_TO_BE_FULL);
+    if (has_failed || hangs)
+        f->failed_until = c->api_loop->now + TROUBLE_LASTS;
+    atomic_store(&f->disk_fails, hangs || f->bad_checks == CHECKS_TO_GIVE_UP);
 }
 
 /* Returns a report with the lagging streams, or NULL on allocation failure. */
@@ -259,7 +294,8 @@ void js_fitness_check(struct js_cluster *c)
     if (r == NULL)
         return;
     r->flags |= (troubled ? REPORT_TROUBLE : 0) | (starts ? REPORT_ALL_LAG : 0) |
-                (disk.is_at_limit ? REPORT_AT_LIMIT : 0);
+                (disk.is_at_limit ? REPORT_AT_LIMIT : 0) |
+                (c->api_loop->now < f->failed_until ? REPORT_FAILED : 0);
     js_balance_write(c, r);
     bool empty = is_empty(r);
     if (empty && !f->has_reported) {

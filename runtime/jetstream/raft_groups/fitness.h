@@ -4,6 +4,9 @@
  * agrees with the others, and its replica of that stream is current and within the server's storage limit.
  * The answer is a preference and never a veto: where no server qualifies, the callers choose as if all did.
  *
+ * A server *has failed* if its disk has lately refused a write, or hung. It may then hear of no leader,
+ * although the others have one. So it leaves replies to the members that have not failed, if there are any.
+ *
  * Each server judges itself once a second. While anything is wrong, it publishes a *report*, which the others
  * keep in their table of servers. A server without a report, such as a Go server, can serve.
  *
@@ -24,7 +27,17 @@ uint64_t js_stream_key(slice account, slice stream);
 /* [any] Returns whether the server can serve that stream and its consumers. The server may be NULL. */
 bool js_peer_can_serve(const struct js_peer *, uint64_t stream);
 
+/* [any] These take NULL for an unknown server, and return false for it. A sound server is online, and has not
+ * failed. */
+bool js_peer_has_failed(const struct js_peer *);
+bool js_peer_is_sound(const struct js_peer *);
+
 /* ---- this server ---- */
+
+/* [any] Returns whether its disk hangs, keeps failing or is full now. */
+bool js_cluster_disk_fails(const struct js_cluster *);
+/* [shard] Returns whether another member of the group is sound. */
+bool js_group_has_sound_peer(const struct js_cluster *, const struct raft_group *);
 
 /* What the upper layer knows of this server's disk. */
 struct js_disk_state {
@@ -44,6 +57,8 @@ struct js_lag {
 /* [shard] Records whether the replica lags. Clear it before its memory is freed. */
 void js_cluster_set_lag(struct js_cluster *, struct js_lag *, bool lags, int64_t now);
 
+/* [shard] Returns whether this server cannot serve the group, and another member can. */
+bool js_group_prefers_peer(const struct js_cluster *, const struct raft_group *);
 /* [shard] Call it for each group during js_cluster_options.review. While this server cannot serve the group
  * and another member can, its elections are delayed, so that the other one wins. Returns true if this server
  * leads and must hand over. `lag` is that of the group's stream, or NULL. */

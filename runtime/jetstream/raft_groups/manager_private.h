@@ -165,6 +165,7 @@ enum {
     REPORT_ALL_LAG = 2,  /* Every replica counts as lagging. */
     REPORT_BALANCES = 4, /* The server has `balance_leaders`, and the fields below `flags` are valid. */
     REPORT_AT_LIMIT = 8, /* It has reached a storage limit. This only makes it review its idle groups. */
+    REPORT_FAILED = 16,  /* Its disk has refused a write, or hung, a moment ago. It implies REPORT_TROUBLE. */
 };
 
 /* What a server has said about itself. It is immutable once it is in the table of servers. */
@@ -182,12 +183,13 @@ struct js_report {
 /* Invariant: `disk_fails` implies that `trouble_until` lies ahead. */
 struct js_fitness {
     pthread_mutex_t lock;
-    struct js_lag *lags;     /* [any] under the lock */
-    atomic_bool disk_fails;  /* [any] It hangs or is full now, so this server gives up what it leads. */
+    struct js_lag *lags;    /* [any] under the lock */
+    atomic_bool disk_fails; /* [any] It hangs, fails or is full now, so this server gives up what it leads. */
     unsigned stalled_checks; /* as in struct js_disk_state */
-    unsigned full_checks;    /* in a row */
+    unsigned bad_checks;     /* in a row, at which it was full or had failed */
     unsigned failed_jobs;    /* at the last check */
-    int64_t trouble_until;
+    atomic_bool has_closed;  /* [any] The last review has met a group whose log is closed. */
+    int64_t trouble_until, failed_until;
     bool has_reported; /* The others have a report that is not empty, or the groups await a review. */
 };
 

@@ -27,11 +27,32 @@ enum tag { TAG_API, TAG_STREAM_INFO, TAG_CONSUMER_INFO, TAG_REPORT, TAG_ANSWER, 
 
 /* ---- who answers ---- */
 
+const struct js_peer *js_clustered_peer(const struct js_clustered *c, slice id)
+{
+    return id.len == sizeof(raft_id) ? js_node_peer(c->node, raft_id_of((const char *)id.ptr)) : NULL;
+}
+
+bool js_clustered_has_failed(const struct js_clustered *c)
+{
+    return js_peer_has_failed(js_clustered_peer(c, slice_str(c->self)));
+}
+
+bool js_clustered_defers(const struct js_clustered *c, const struct asset_stream *s,
+                         const struct asset_consumer *a)
+{
+    const struct asset_group *g =
+        a != NULL && a->now->group.peers.count > 1 ? &a->now->group : &s->now->group;
+    bool has_failed = js_clustered_has_failed(c);
+    for (size_t i = 0; has_failed && i < g->peers.count; i++) {
+        if (js_peer_is_sound(js_clustered_peer(c, g->peers.items[i])))
+            return true;
+    }
+    return false;
+}
+
 bool js_clustered_is_online(void *ctx, slice peer)
 {
-    const struct js_clustered *c = ctx;
-    const struct js_peer *p =
-        peer.len == 8 ? js_node_peer(c->node, raft_id_of((const char *)peer.ptr)) : NULL;
+    const struct js_peer *p = js_clustered_peer(ctx, peer);
     return p != NULL && p->online;
 }
 
@@ -48,8 +69,7 @@ bool js_clustered_on_midge(const struct js_clustered *c, slice account, slice st
     const struct asset_stream *s = meta_engine_stream(c->table, account, stream);
     bool all = s != NULL && s->now != NULL;
     for (size_t i = 0; all && i < s->now->group.peers.count; i++) {
-        const struct js_peer *p =
-            js_peers_named(js_cluster_peers(c->node->cluster), s->now->group.peers.items[i]);
+        const struct js_peer *p = js_clustered_peer(c, s->now->group.peers.items[i]);
         all = p != NULL && p->consumer_settings;
     }
     return all;
@@ -62,12 +82,19 @@ static bool has_waited(const struct js_clustered *c, int64_t since, bool quorum)
            c->node->api_loop->now - since > (quorum ? HOSTED_LEADERLESS_NS : CLUSTERED_NO_QUORUM_NS);
 }
 
-/* Nobody leads the cluster, and that will last. */
+/* Nobody leads the cluster, and that will last. A member that has failed cannot know it. */
 static bool is_leaderless(const struct js_clustered *c)
 {
+    const struct js_cluster *cluster = c->node->cluster;
+    const struct raft_group *meta = js_cluster_meta(cluster);
     return c->lead == NULL && c->log->leaderless != 0 &&
-           has_waited(c, c->log->leaderless,
-                      js_cluster_quorum_is_online(c->node->cluster, js_cluster_meta(c->node->cluster)));
+           has_waited(c, c->log->leaderless, js_cluster_quorum_is_online(cluster, meta)) &&
+           !(js_clustered_has_failed(c) && js_group_has_sound_peer(cluster, meta));
+}
+
+static bool leads_stream(struct hosted_stream *h)
+{
+    return h != NULL && (atomic_load(&h->role.hands_over) || hosted_stream_leads(h));
 }
 
 /* A removed replica can lead until the others have taken over. */
@@ -75,9 +102,7 @@ static enum api_role role_of_removed(const struct js_clustered *c, const struct 
                                      const struct asset_consumer *a)
 {
     struct hosted_stream *h = js_node_hosted(c->node, s->account, s->name);
-    return h != NULL && (a != NULL || atomic_load(&h->role.hands_over) || hosted_stream_leads(h))
-               ? API_LEADS
-               : API_ABSENT;
+    return (h != NULL && a != NULL) || leads_stream(h) ? API_LEADS : API_ABSENT;
 }
 
 enum api_role js_clustered_role(void *ctx, const struct asset_stream *s, const struct asset_consumer *a)
@@ -93,13 +118,15 @@ enum api_role js_clustered_role(void *ctx, const struct asset_stream *s, const s
                                yet */
     if (h != NULL && !hosted_stream_leads(h) && js_holder_has_announced(c, s))
         return API_FOLLOWS; /* This replica is still empty. The holder replies with the ways forward. */
+    if (js_clustered_defers(c, s, a)) /* A sound member leads, or reports that nobody does. */
+        return (h != NULL && a != NULL) || leads_stream(h) ? API_LEADS : API_FOLLOWS;
     int64_t since = h == NULL ? 0 : atomic_load(&h->role.leaderless);
     size_t members = s->now->group.peers.count;
     if (has_waited(c, since, js_clustered_online(c, &s->now->group) > members / 2)) /* nor its consumers */
         return API_LEADERLESS;
     if (a != NULL) /* on its loop it is known who leads: the others say nothing */
         return API_LEADS;
-    return h == NULL || atomic_load(&h->role.hands_over) || hosted_stream_leads(h) ? API_LEADS : API_FOLLOWS;
+    return h == NULL || leads_stream(h) ? API_LEADS : API_FOLLOWS;
 }
 
 /* After accounts were added, the server of a stream of the default account may bring it in one of them. It
@@ -174,7 +201,7 @@ enum js_disposition js_clustered_responder(void *node, enum js_request_scope ask
         return JS_REFUSE;
     }
     enum js_disposition d = api_responder(&scene, asked, account, stream, consumer, why);
-    /* A member that cannot write its log follows no leader, although the others probably have one. */
+    /* A member that cannot write its log follows no leader, although others that have failed may have one. */
     if (d == JS_REFUSE && asked == JS_SCOPE_META &&
         raft_node_error(raft_group_node(js_cluster_meta(c->node->cluster))) != 0)
         return JS_REFUSE_LATER;

@@ -41,6 +41,14 @@ struct clustered_api {
 /* Subscribes to $JS.API.> and the internal subjects, and starts the usage reports. Returns false on
  * allocation failure or without a system account. */
 bool js_clustered_listen(struct js_clustered *);
+/* Returns the server with that ID, or NULL if it is unknown. */
+const struct js_peer *js_clustered_peer(const struct js_clustered *, slice id);
+/* Returns whether this server has failed (raft_groups/fitness.h). */
+bool js_clustered_has_failed(const struct js_clustered *);
+/* Returns whether it has, and another server of the stream or consumer is sound. It then replies only for
+ * what it leads. The consumer may be NULL. */
+bool js_clustered_defers(const struct js_clustered *, const struct asset_stream *,
+                         const struct asset_consumer *);
 /* Serves an API request, or holds a copy until it has reached the next stage. */
 void js_clustered_request(struct js_clustered *, const struct internal_msg *, enum request_stage);
 /* Publishes a message in the system account. Does nothing after js_clustered_stop. */

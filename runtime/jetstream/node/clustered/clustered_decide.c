@@ -97,6 +97,19 @@ static void ask_for(const struct js_task *t, struct client_info *client, struct 
     ask->subject = codec_out_ok(subject) ? codec_out_slice(subject) : SLICE_EMPTY;
 }
 
+/* Returns whether the server applies new assignments. One whose disk has failed may not. */
+static bool follows_meta(const struct js_clustered *c, slice id)
+{
+    const struct raft *meta = raft_node_raft(raft_group_node(js_cluster_meta(c->node->cluster)));
+    const struct js_peer *peer = js_clustered_peer(c, id);
+    struct raft_peer_status p;
+    for (size_t i = 0; js_peer_has_failed(peer) && raft_peer_at(meta, i, &p); i++) {
+        if (p.id == peer->id && !p.caught_up)
+            return false;
+    }
+    return peer != NULL && peer->online;
+}
+
 /* Whoever would answer is away: all servers of the stream, or of its consumer. */
 static bool is_offline(struct js_clustered *c, const struct js_task *t)
 {
@@ -105,7 +118,11 @@ static bool is_offline(struct js_clustered *c, const struct js_task *t)
     const struct consumer_assignment *a =
         s == NULL || t->kind != JS_CONSUMER_DELETE ? NULL : meta_engine_consumer(s, t->consumer);
     const struct asset_group *g = s == NULL ? NULL : a != NULL ? &a->group : &s->now->group;
-    return g != NULL && js_clustered_online(c, g) == 0;
+    for (size_t i = 0; g != NULL && i < g->peers.count; i++) {
+        if (follows_meta(c, g->peers.items[i]))
+            return false;
+    }
+    return g != NULL;
 }
 
 static void request_index(struct js_clustered *c, struct js_task *t)
@@ -202,6 +219,7 @@ static bool is_here(struct js_clustered *c, const struct js_task *t, bool *linge
         (slice_eq_str(t->subject, "$JS.API.STREAM.LIST") ||
          slice_starts(t->subject, SLICE_LIT("$JS.API.CONSUMER.LIST."))))
         return false;
+    *lingers |= s != NULL && js_clustered_defers(c, s, a); /* What it cannot find may run elsewhere. */
     return s == NULL || js_clustered_role(c, s, a) != API_ABSENT;
 }
 
@@ -299,6 +317,8 @@ void js_clustered_report(struct js_clustered *c, slice subject, slice body)
         ok = meta_lead_reconcile(c->lead, true, body, now, &why);
     else if (slice_eq_str(what, "CONSUMER.ASSIGNMENT.CREATE"))
         ok = meta_lead_adopt_consumer(c->lead, body, &why);
+    else if (slice_eq_str(what, META_MOVE_REQUEST))
+        ok = meta_lead_move_consumer(c->lead, body, &why);
     else if (slice_eq_str(what, "CONSUMER.ASSIGNMENT.DELETE"))
         ok = meta_lead_expire_consumer(c->lead, body, &why);
     else if (slice_eq_str(what, "STREAM.ASSIGNMENT.RESULT") ||

@@ -210,7 +210,9 @@ static bool describe_consumer(const struct js_clustered *c, struct js_goal *g, c
     g->revocable = !g->shared && fresh && m->member && m->old_consumer == NULL && !k->predates_start;
     /* A restored memory stream may have lost its messages since, and a memory consumer its state. If not,
      * a peer has that state. */
-    bool may_be_outdated = k->recovered || k->predates_start || may_have_led(c, m);
+    bool moves_now =
+        m->old_consumer != NULL && !slice_eq(m->old_consumer->state, k->state) && applies_live_entry(c);
+    bool may_be_outdated = !moves_now && (k->recovered || k->predates_start || may_have_led(c, m));
     if ((m->stream->config.storage == STORE_FILE && !k->config.mem_storage) || !may_be_outdated)
         g->state = arena_copy(g->own.arena, k->state);
     if (group_has_log(&k->group)) {
@@ -307,7 +309,8 @@ static void run_failed(struct js_clustered *c, struct js_goal *g)
         js_reopen_schedule(g->account, g->name, g->stream, false);
 }
 
-/* The leader replies to a delete, or every member if nobody leads. */
+/* The leader replies to a delete, or every member if nobody leads. The delete is committed, so a member that
+ * has failed does not report that it still has its own files. */
 static void removal_ended(struct js_clustered *c, struct js_goal *g)
 {
     bool of_stream = g->consumer.len == 0;
@@ -315,6 +318,8 @@ static void removal_ended(struct js_clustered *c, struct js_goal *g)
         js_api_stream_deleted(c->node->api, g->account->account->name, g->name, js_node_wall(c->node));
     if (g->shared && !g->led)
         drop_client(g);
+    else if (g->shared && g->result == JS_GOAL_FAILED && js_clustered_has_failed(c))
+        g->result = JS_GOAL_ENDED;
     if (of_stream)
         js_clustered_name_freed(g->account, g->name, g->created);
 }

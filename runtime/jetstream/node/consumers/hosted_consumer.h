@@ -202,6 +202,22 @@ void hosted_warn_unrecovered(const struct hosted_stream *, slice consumer, const
 /* ==== kept_states.c: no peer has the state of a consumer with one replica, and its files may not exist or
  * may be set aside. So a copy stays in memory while the stream's replica is reopened or fetched again. */
 
+/* An item of the stream's `kept_states`, whose key is `name`. */
+struct kept_state {
+    struct consumer_state state;
+    int64_t created;
+    struct hosted_group group;
+    bool may_move;
+    unsigned offers; /* the reviews since it was first offered to another server (control/stranded.c) */
+    char name[];
+};
+
+/* Returns whether another server could continue the consumer from a copy of its state. */
+bool hosted_consumer_may_move(const struct hosted_consumer *);
+/* Copies the state of such a consumer, and closes it. Does nothing if it has no state, or memory is short. */
+void hosted_states_strand(struct hosted_consumer *);
+/* Returns whether the consumer may run on another server by now, so that it must not be opened here. */
+bool hosted_states_is_offered(const struct hosted_stream *, slice consumer);
 /* Copies the states of those consumers. Logs an allocation failure. */
 void hosted_states_keep(struct hosted_stream *);
 /* Gives the copy, if there is one, to a store that was opened without a state. */

@@ -1,11 +1,6 @@
-/* Carries the states of consumers with one replica over a restart of their stream's replica. */
+/* Carries the states of consumers with one replica over a restart of their stream's replica, or to another
+ * server. */
 #include "jetstream/node/consumers/hosted_consumer.h"
-
-struct kept_state {
-    struct consumer_state state;
-    int64_t created;
-    char name[];
-};
 
 static void free_state(struct kept_state *k)
 {
@@ -14,13 +9,24 @@ static void free_state(struct kept_state *k)
     free(k);
 }
 
-static bool keep(struct hosted_stream *h, struct consumer *c)
+/* The state of a consumer with acks can be large, and would lack the acks that arrive during the move. */
+bool hosted_consumer_may_move(const struct hosted_consumer *c)
 {
+    const struct consumer_config *config = consumer_config(c->engine);
+    return c->replica == NULL && config->ack_policy == CONSUMER_ACK_NONE && !config->direct &&
+           !config->sourcing && stream_config(c->stream->engine)->retention == RETENTION_LIMITS;
+}
+
+static bool keep(struct hosted_stream *h, const struct hosted_consumer *hosted)
+{
+    struct consumer *c = hosted->engine;
     slice name = consumer_name(c);
     struct kept_state *k = calloc(1, sizeof *k + name.len);
     if (k == NULL)
         return false;
     k->created = consumer_created(c);
+    k->group = hosted->group;
+    k->may_move = hosted_consumer_may_move(hosted);
     memcpy(k->name, name.ptr, name.len);
     hosted_states_forget(h, name);
     if (consumer_state_copy(&k->state, consumer_store_state(consumer_state_store(c))) &&
@@ -35,10 +41,23 @@ void hosted_states_keep(struct hosted_stream *h)
     JS_ASSERT_OWNER(h->shard);
     for (size_t i = 0; i < h->consumers.hosted.count; i++) {
         const struct hosted_consumer *c = h->consumers.hosted.items[i].value;
-        if (c->replica == NULL && consumer_store_has_state(c->instance.state) && !keep(h, c->engine))
+        if (c->replica == NULL && consumer_store_has_state(c->instance.state) && !keep(h, c))
             log_wrn(h->shard->node->options.log, "out of memory: consumer '%.*s > %s > %.*s' may start over",
                     LOG_SLICE(h->account->name), h->name, LOG_SLICE(consumer_name(c->engine)));
     }
+}
+
+void hosted_states_strand(struct hosted_consumer *c)
+{
+    JS_ASSERT_OWNER(c->stream->shard);
+    if (consumer_store_has_state(c->instance.state) && keep(c->stream, c))
+        (void)hosted_consumer_close(c, CONSUMER_SHUTDOWN); /* The copy replaces what could not be saved. */
+}
+
+bool hosted_states_is_offered(const struct hosted_stream *h, slice consumer)
+{
+    const struct kept_state *k = names_get(&h->consumers.kept_states, consumer);
+    return k != NULL && k->offers > 0;
 }
 
 enum store_rc hosted_states_restore(const struct hosted_stream *h, slice consumer, int64_t created,

@@ -8,6 +8,7 @@
  *   preload.c        groups that a job opens      set_aside_watch.c   what is set aside (removal.h)
  *   refill.c         a backup into memory         replica_handover.c  a planned change of leader
  *   review.c         giving way, and balancing
+ *   stranded.c       consumers that leave a replica which gets no messages
  *
  * Owner thread: the stream's loop, unless a comment names another. */
 #ifndef JETSTREAM_NODE_CONTROL_H
@@ -109,6 +110,11 @@ void hosted_stream_yield_batches(struct hosted_stream *);
 
 /* Hands over what the shard leads but cannot serve, or what the balancing moves. */
 void group_members_review(struct js_shard *);
+
+/* ==== stranded.c */
+
+/* Offers the stream's consumers without acks to other servers, or takes them back. Call it in each review. */
+void stranded_review(struct hosted_stream *);
 
 /* ==== upkeep.c */
 

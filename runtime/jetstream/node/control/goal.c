@@ -520,14 +520,18 @@ static void reconcile_consumer(struct js_goal *g)
     const struct hosted_consumer *c = hosted_consumer_find(h, g->consumer);
     const struct consumer_replica *r = consumer_replica_find(h, g->consumer);
     assert(g->want == JS_WANT_RUNNING || g->want == JS_WANT_UPDATED || g->want == JS_WANT_REMOVED);
+    bool offered = hosted_states_is_offered(h, g->consumer);
     if (g->want == JS_WANT_REMOVED || g->replica != NULL)
         hosted_states_forget(h, g->consumer);
     if (!hosted_stream_is_open(h)) {
         fail(g, JS_GOAL_ABSENT, JS_ERR_STREAM_NOT_FOUND);
-    } else if (c == NULL && r == NULL && g->want != JS_WANT_RUNNING) {
+    } else if (offered && g->want == JS_WANT_RUNNING && g->replica == NULL && g->client == NULL) {
+        reach(g, JS_GOAL_UPDATED); /* This server's table may be outdated. */
+    } else if (c == NULL && r == NULL && g->want != JS_WANT_RUNNING &&
+               !(offered && g->want == JS_WANT_REMOVED)) {
         fail(g, JS_GOAL_ABSENT, JS_ERR_CONSUMER_NOT_FOUND);
     } else if (g->want == JS_WANT_REMOVED) {
-        g->led = c != NULL || !js_group_has_live_leader(r->member.group);
+        g->led = c != NULL || r == NULL || !js_group_has_live_leader(r->member.group);
         if (c != NULL) {
             consumer_advise_action(c->engine, false, js_shard_now(h->shard));
             hold_backlog(g, c);

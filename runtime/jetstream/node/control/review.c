@@ -54,7 +54,10 @@ void group_members_review(struct js_shard *s)
         if (h->replica != NULL) {
             review(replica_member(h), lag, leads);
             check_copiers(h);
+            if (replica_is_broken(h->replica))
+                hosted_stream_wake(h); /* Whether it serves direct gets depends on the other members. */
         }
+        stranded_review(h);
         for (struct consumer_replica *r = h->consumers.replicas; r != NULL; r = r->next)
             review(&r->member, lag, leads);
     }

@@ -19,6 +19,7 @@ enum js_event_kind {
     JS_EVENT_LEAD_LOST,
     JS_EVENT_DIVERGED, /* The replica has to be fetched again. `number` is an enum js_removal_reason. */
     JS_EVENT_WRITE_FAILED,
+    JS_EVENT_RECOVERED, /* The consumers that the stream has offered to other servers may run here again. */
     JS_EVENT_MEMBERS_DIFFER, /* A Raft group has other members than its assignment. */
     JS_EVENT_NEEDS_BARRIER,
     JS_EVENT_UNRESTORED, /* No replica has a message of the backup. `number` is the stream's creation time. */

@@ -312,17 +312,24 @@ const char *replica_health_error(const struct replica *r, char text[JS_HEALTH_TE
                            : group_member_health_error(&r->member, text);
 }
 
-struct replica_damage replica_damage_of(const struct replica *r)
+bool replica_is_broken(const struct replica *r)
 {
     struct stream_group_status s;
+    if (r->member.group == NULL)
+        return false;
+    stream_group_status(r->engine, &s);
+    return s.broken || js_group_state(r->member.group).role == RAFT_CLOSED;
+}
+
+struct replica_damage replica_damage_of(const struct replica *r)
+{
     struct repair_status repair = {0};
     if (r->member.group == NULL)
         return (struct replica_damage){.lost = 0};
-    stream_group_status(r->engine, &s);
     if (r->repair.engine != NULL)
         repair_status(r->repair.engine, r->member.stream->shard->loop->now, &repair);
-    return (struct replica_damage){s.broken || js_group_state(r->member.group).role == RAFT_CLOSED,
-                                   repair.damaged, repair.lost, r->rest.rests, replica_rest_awaits_limit(r)};
+    return (struct replica_damage){replica_is_broken(r), repair.damaged, repair.lost, r->rest.rests,
+                                   replica_rest_awaits_limit(r)};
 }
 
 uint64_t replica_lag(const struct replica *r, slice peer)

@@ -111,6 +111,8 @@ struct replica_damage {
     bool awaits_limit; /* It rests, and only because of the server's storage limit. */
 };
 struct replica_damage replica_damage_of(const struct replica *);
+/* Returns only its `is_broken`. */
+bool replica_is_broken(const struct replica *);
 /* Returns whether the stream has made proposals that are not in the log yet. */
 bool replica_has_proposals(const struct replica *);
 /* Records whether the replica is current, and returns that record. */

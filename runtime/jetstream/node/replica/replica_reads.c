@@ -1,6 +1,7 @@
 #include "codec/line_number.h"
 #include "jetstream/group_log/peer_state.h"
 #include "jetstream/node/core/account_subject.h"
+#include "jetstream/node/replica/replica.h"
 #include "jetstream/node/replica/replica_private.h"
 #include "store/format/bytes.h"
 
@@ -248,6 +249,13 @@ static void come_back(struct replica_reads *r)
         step_back(r, false);
 }
 
+/* A replica that cannot write hears of no leader, and its store may return errors. */
+static bool leaves_reads(const struct replica_reads *r)
+{
+    return r->damaged || (replica_is_broken(r->stream->replica) && !replica_leads(r->stream->replica) &&
+                          js_group_has_sound_peer(r->member->node->cluster, r->member->group));
+}
+
 /* Returns whether the reads in `asked` can be served now. */
 static bool may_answer(struct replica_reads *r, int64_t now)
 {
@@ -258,7 +266,7 @@ static bool may_answer(struct replica_reads *r, int64_t now)
         r->later = (struct held_queue){0};
     }
     const struct read_view scene = look(r, &s);
-    if (r->damaged) {
+    if (leaves_reads(r)) {
         pass_on(r);
         return false;
     }
@@ -283,7 +291,7 @@ void reads_turn(struct replica_reads *r, int64_t now)
             return;
         }
     }
-    if (r->damaged)
+    if (leaves_reads(r))
         step_back(r, true);
     else if (r->stream->role.leaves_gets || r->point.leaderless)
         come_back(r);
@@ -291,7 +299,7 @@ void reads_turn(struct replica_reads *r, int64_t now)
 
 int64_t reads_at(const struct replica_reads *r)
 {
-    return r->held.count > 0 && !r->damaged ? read_index_deadline(&r->point) : STORE_TIME_NONE;
+    return r->held.count > 0 && !leaves_reads(r) ? read_index_deadline(&r->point) : STORE_TIME_NONE;
 }
 
 /* ---- lifecycle ---- */
