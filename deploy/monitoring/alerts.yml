@@ -335,6 +335,13 @@ groups:
           summary: "Stream {{ or $labels.stream_name `(and more)` }} is at or near its limit."
           description: "Raise the limit, or remove messages."
 
+      - alert: MidgeTargetIsApi
+        expr: max by (job, cluster, account_name, stream_name) (gnatsd_problem_item{problem="target_is_api"}) > 0
+        labels: {severity: warning, problem: target_is_api}
+        annotations:
+          summary: "Stream {{ or $labels.stream_name `(and more)` }} has messages for the JetStream API, which are withheld."
+          description: "Change that subject, or delete the consumer. If nobody intended it, check who may configure the stream."
+
       - alert: MidgeConsumerOffline
         expr: max by (job, cluster) (gnatsd_problems{problem="consumer_offline"}) > 0
         for: 2m

@@ -7,6 +7,7 @@
 
 struct hardening {
     bool check_targets;
+    bool check_reads;
     bool refuse_empty_lists;
     bool require_callout_permissions;
     bool hide_bearer_jwts;

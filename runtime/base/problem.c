@@ -595,6 +595,21 @@ const struct problem_row problem_table[PROBLEMS] = {
             .alert = "MidgeStreamFull",
             .alert_minutes = 5,
         },
+    [PROBLEM_TARGET_IS_API] =
+        {
+            .name = "target_is_api",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_STREAM,
+            .one = "has messages for the JetStream API, which are withheld",
+            .several = "have messages for the JetStream API, which are withheld",
+            .condition = "The stream's `republish` destination or a consumer's deliver subject leads to the "
+                         "JetStream API, or a republished message was withheld for that in the last minute.",
+            .advice = "Change that subject, or delete the consumer. If nobody intended it, check who may "
+                      "configure the stream.",
+            .page = "security.md#only-requests-reach-the-jetstream-api",
+            .label = "target",
+            .alert = "MidgeTargetIsApi",
+        },
     [PROBLEM_CONSUMER_OFFLINE] =
         {
             .name = "consumer_offline",

@@ -2,9 +2,10 @@
 #include "client/client_principal.h"
 #include "account/mapping.h"
 #include "codec/bytes.h"
+#include "delivery/api_guard.h"
 #include "delivery/msg_trace.h"
 #include "delivery/run.h"
-#include "delivery/targets.h"
+#include "delivery/stream_reads.h"
 
 #include <midge/subject.h>
 #include <stdio.h>
@@ -88,6 +89,13 @@ static void refuse_reply(struct client *c, slice reply)
     client_quote(reply, q);
     refuse(c, "Publish with Reply of", q);
     client_log(c, LOG_ERR, "Publish Violation - Reply %s", q);
+}
+
+/* Returns whether no client may name the reply subject, whatever its permissions. */
+static inline bool is_forbidden_reply(const struct client *c, slice reply)
+{
+    return permissions_reserved_reply(reply) ||
+           api_guard_leads_there(client_delivery(c), c->principal.account, reply);
 }
 
 /* The permissions, or an answer to a request that was delivered here. */
@@ -217,11 +225,15 @@ static bool checks_targets(const struct client *c)
 __attribute__((noinline)) bool client_may_use_targets(struct client *c, const struct message *m)
 {
     char q[CLIENT_QUOTE_MAX];
-    if (c->principal.perms == NULL || (m->hdr.len == 0 && !checks_targets(c)))
+    const bool checks_reads = client_settings(c->host)->hardening.check_reads;
+    if (c->principal.perms == NULL || (m->hdr.len == 0 && !checks_targets(c) && !checks_reads))
         return true;
     struct targets_check check = {.permissions = c->principal.perms,
                                   .share = account_share(c->principal.account)};
-    if (targets_allow_dead_letter(&check, m->hdr) && (!checks_targets(c) || targets_allowed(&check, m)))
+    if (targets_allow_dead_letter(&check, m->hdr) &&
+        targets_allow_response_topic(&check, client_delivery(c), c->principal.account, m->hdr) &&
+        (!checks_targets(c) || targets_allowed(&check, m)) &&
+        (!checks_reads || stream_reads_allowed(&check, m)))
         return true;
     refuse(c, "Publish to", client_quote(m->subject, q));
     client_log(c, LOG_ERR, "Publish Violation - Subject %s (%s)", q, check.refusal);
@@ -296,7 +308,7 @@ void client_publish_now(struct client *c, const struct codec_client_pub *pub, sl
     slice subject = pub->subject;
     if (!admit(c, share, &subject))
         return;
-    if (pub->has_reply && permissions_reserved_reply(pub->reply)) {
+    if (pub->has_reply && is_forbidden_reply(c, pub->reply)) {
         refuse_reply(c, pub->reply);
         return;
     }
@@ -336,7 +348,7 @@ static bool has_plain_headers(const struct client *c, const struct codec_client_
 {
     const slice hdr = slice_first(pub->payload, pub->hdr_size);
     return delivery_run_allows_headers(c->principal.account, hdr) &&
-           (c->principal.perms == NULL || !targets_is_dead_letter(hdr));
+           (c->principal.perms == NULL || !targets_are_in_headers(hdr));
 }
 
 /* Parses the next event, and returns whether it is a whole message that needs no check but of its subject. */
@@ -346,7 +358,7 @@ next_is_plain(const struct client *c, struct codec_client *parser, slice *in, st
     const struct codec_client_pub *pub = &ev->pub;
     return codec_client_next(parser, in, ev) == CODEC_EVENT &&
            (ev->kind == CODEC_CLIENT_PUB || ev->kind == CODEC_CLIENT_HPUB) && pub->payload_complete &&
-           client_pub_line_is_plain(c, pub) && !(pub->has_reply && permissions_reserved_reply(pub->reply)) &&
+           client_pub_line_is_plain(c, pub) && !(pub->has_reply && is_forbidden_reply(c, pub->reply)) &&
            (pub->hdr_size == 0 || has_plain_headers(c, pub));
 }
 

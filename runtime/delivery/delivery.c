@@ -1,5 +1,6 @@
 #include "delivery/delivery.h"
 
+#include "delivery/api_guard.h"
 #include "delivery/latency_remote.h"
 #include "delivery/mqtt_copy.h"
 #include "delivery/mqtt_warnings.h"
@@ -548,6 +549,8 @@ bool delivery_has_interest(struct delivery *d, const struct origin *from, struct
 static inline __attribute__((always_inline)) uint32_t publish_matched(struct delivery *d, struct origin *from,
                                                                       struct account *a, struct message *m)
 {
+    if (api_guard_withholds(d, from, a, m->subject))
+        return 0;
     if (may_answer(d, m->subject)) {
         uint32_t n = answer(d, from, a, m);
         if (n > 0)

@@ -101,6 +101,10 @@ struct origin {
     bool no_echo;     /* the publisher's own subscriptions receive nothing */
     bool patient;     /* FROM_INTERNAL: can retry, so it gets DELIVERY_NOT_NOW instead of filling an outbox */
     bool imported;    /* it came from another account through an import */
+    /* These two are for api_guard.h. FROM_INTERNAL: the message is the server's own request. */
+    bool calls_api;
+    /* It is a response through an import, or another server has sent it as a reply, delivery or republish. */
+    bool unrequested;
     /* For peers: the origin cluster, and the queue groups that the frame names. */
     slice cluster;
     const slice *groups;
@@ -272,6 +276,7 @@ struct delivery {
     _Atomic uint64_t peer_in_msgs, peer_in_bytes, peer_out_msgs, peer_out_bytes;
     struct delivery_level levels[DELIVERY_DEPTH_MAX];
     const struct sub *served; /* the subscription for which a delivery_service was last called */
+    uint64_t kept_from_api;   /* messages that this loop has withheld (api_guard.h) */
     struct pacing pacing;     /* of the connection that is being read */
 };
 

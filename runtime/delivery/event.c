@@ -32,10 +32,10 @@ bool event_is_wanted(struct delivery *d, struct account *a, slice subject)
     return d->host->gateways != NULL || sublist_has_interest(a->sublist, subject, d->scratch);
 }
 
-void event_send_with(struct delivery *d, struct account *a, slice subject, slice hdr,
-                     const struct codec_out *json)
+static void publish(struct delivery *d, struct account *a, slice subject, slice hdr,
+                    const struct codec_out *json, bool calls_api)
 {
-    struct origin from = {.from = FROM_INTERNAL};
+    struct origin from = {.from = FROM_INTERNAL, .calls_api = calls_api};
     struct message_sizes sizes;
     if (!codec_out_ok(json))
         return;
@@ -49,6 +49,17 @@ void event_send_with(struct delivery *d, struct account *a, slice subject, slice
     delivery_publish_inside(d, &from, a, &m);
     d->generation = generation;
     msg_trace_resume(d, trace);
+}
+
+void event_send_with(struct delivery *d, struct account *a, slice subject, slice hdr,
+                     const struct codec_out *json)
+{
+    publish(d, a, subject, hdr, json, false);
+}
+
+void event_send_request(struct delivery *d, struct account *a, slice subject, const struct codec_out *body)
+{
+    publish(d, a, subject, SLICE_EMPTY, body, true);
 }
 
 void event_send(struct delivery *d, struct account *a, slice subject, const struct codec_out *json)

@@ -31,5 +31,7 @@ void event_send(struct delivery *d, struct account *a, slice subject, const stru
 /* [loop, online] Like event_send, with the header block `hdr`. */
 void event_send_with(struct delivery *d, struct account *a, slice subject, slice hdr,
                      const struct codec_out *json);
+/* [loop, online] Like event_send, for a request to the JetStream API that expects no reply. */
+void event_send_request(struct delivery *d, struct account *a, slice subject, const struct codec_out *body);
 
 #endif

@@ -168,8 +168,11 @@ static uint32_t pass_on(struct delivery *d, struct origin *from, struct account 
         return 0;
     const struct crossing way = {a->requestor, account_share(a->requestor), NULL, m->subject};
     struct import_step step = {NULL, a->generation == d->generation ? a->export : NULL, d->steps};
+    const bool was_unrequested = from->unrequested;
     d->steps = &step;
+    from->unrequested = true;
     uint32_t n = import_cross(d, from, &way, &there);
+    from->unrequested = was_unrequested;
     d->steps = step.before;
     if (back != NULL)
         import_request_sent(d, a->requestor, back, n > 0);
@@ -223,7 +226,7 @@ void import_cancel_pull(struct delivery *d, struct account *owner, const struct 
     codec_out_put(&body, reply_subject(d, answers, a->id, a->id >= ANSWER_MEASURED, reply));
     slice subject = delivery_mapped(d, share, a->grant.subject, d->depth + 1);
     if (subject.len > 0)
-        event_send(d, owner, subject, &body);
+        event_send_request(d, owner, subject, &body);
 }
 
 void import_forward_cancel(struct delivery *d, const struct service_import *im, slice target)

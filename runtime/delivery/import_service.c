@@ -36,8 +36,7 @@ static bool takes(const struct delivery *d, const struct origin *from, const str
     return true;
 }
 
-/* The exporter's name for it, in that level's text when it is made. */
-static slice subject_there(const struct service_import *im, slice subject, struct codec_out *text)
+slice import_subject_there(const struct service_import *im, slice subject, struct codec_out *text)
 {
     if (im->transform == NULL)
         return im->same ? subject : im->subject;
@@ -78,7 +77,7 @@ uint32_t import_cross(struct delivery *d, struct origin *from, const struct cros
 /* Returns the exporter's subject for a pull request, and an empty slice for any other message. */
 static slice pull_subject(struct delivery *d, const struct service_import *im, const struct message *m)
 {
-    slice subject = subject_there(im, m->subject, &d->levels[d->depth + 1].subject);
+    slice subject = import_subject_there(im, m->subject, &d->levels[d->depth + 1].subject);
     return import_is_pull(subject) ? subject : SLICE_EMPTY;
 }
 
@@ -118,7 +117,7 @@ static enum delivery_verdict request(struct delivery *d, struct origin *from, co
         latency_end(d, l, m->reply.len == 0 ? 400 : 0);
     if ((answered || tracked) && !expect(d, im, m, answered ? l : NULL, text, &answer, &reply))
         return DELIVERY_NO;
-    struct message there = {.subject = subject_there(im, m->subject, &level->subject),
+    struct message there = {.subject = import_subject_there(im, m->subject, &level->subject),
                             .reply = reply,
                             .hdr = hdr,
                             .data = m->data};
@@ -139,7 +138,7 @@ static bool reads_too_much(struct delivery *d, const struct service_import *im, 
 {
     return subject.len > 0 && subject.ptr[subject.len - 1] == '>' &&
            !codec_subject_subset(subject, im->local) &&
-           permissions_is_wildcard_read(subject_there(im, subject, &d->levels[d->depth + 1].subject));
+           permissions_is_wildcard_read(import_subject_there(im, subject, &d->levels[d->depth + 1].subject));
 }
 
 static enum delivery_verdict take(struct delivery *d, struct origin *from, struct sub *sub, struct message *m)

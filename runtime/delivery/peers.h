@@ -33,6 +33,9 @@ bool peers_may(const struct origin *from, const struct delivery_peer *to, slice 
 #define PEERS_NUMBERED PEERS_ONCE "numbered"
 #define PEERS_NUMBER   PEERS_ONCE "#"
 
+/* A frame whose list of groups has this name carries no request (api_guard.h). */
+#define PEERS_UNREQUESTED PEERS_ONCE "unrequested"
+
 static inline bool peers_is_tried_mark(slice group)
 {
     return slice_starts(group, SLICE_LIT(PEERS_TRIED));

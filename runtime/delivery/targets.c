@@ -3,6 +3,7 @@
 #include "account/mapping.h"
 #include "account/reply_prefix.h"
 #include "account/share.h"
+#include "delivery/api_guard.h"
 #include "store/format/hash.h"
 
 #include <midge/headers.h>
@@ -15,7 +16,7 @@
 
 enum { SUBJECT_MAX = 1024 };
 
-static bool refuse(struct targets_check *c, const char *what, slice subject, const char *rule)
+bool targets_refuse(struct targets_check *c, const char *what, slice subject, const char *rule)
 {
     char quoted[PERMISSIONS_RULE_TEXT] = "";
     size_t len = subject.len < sizeof quoted ? subject.len : sizeof quoted;
@@ -31,10 +32,10 @@ static bool may_publish(struct targets_check *c, const char *what, slice pattern
     if (pattern.len == 0 ||
         (permissions_publish_all(c->permissions, pattern) && !permissions_reserved_publish(pattern, false)))
         return true;
-    return refuse(c, what, pattern,
-                  codec_subject_has_wildcard(pattern)
-                      ? "the lists do not allow all its subjects"
-                      : permissions_rule(c->permissions, true, pattern, SLICE_EMPTY, rule));
+    return targets_refuse(c, what, pattern,
+                          codec_subject_has_wildcard(pattern)
+                              ? "the lists do not allow all its subjects"
+                              : permissions_rule(c->permissions, true, pattern, SLICE_EMPTY, rule));
 }
 
 static bool overlaps_api(slice pattern)
@@ -55,7 +56,8 @@ static bool may_relay_to(struct targets_check *c, const char *what, slice patter
                  codec_subject_collide(pattern, import->local);
     }
     return may_publish(c, what, pattern) &&
-           (!is_api || refuse(c, what, pattern, "hardening.check_targets keeps it from the JetStream API"));
+           (!is_api ||
+            targets_refuse(c, what, pattern, "hardening.check_targets keeps it from the JetStream API"));
 }
 
 static bool is_servers_inbox(slice subject)
@@ -90,7 +92,7 @@ static bool may_reply_on(struct targets_check *c, slice reply)
     c->refusal[0] = '\0';
     return reply.len == 0 || c->share == NULL ||
            account_mappings_all(c->share->mappings, reply, may_receive_mapped, c) ||
-           (c->refusal[0] == '\0' && refuse(c, "mapped reply", reply, "too long"));
+           (c->refusal[0] == '\0' && targets_refuse(c, "mapped reply", reply, "too long"));
 }
 
 /* ---- the bodies of JetStream requests ---- */
@@ -143,7 +145,7 @@ static bool check_below(struct targets_check *c, target_fn allows, const char *w
     codec_out_put(&pattern, prefix);
     codec_out_put(&pattern, slice_str(rest));
     return codec_out_ok(&pattern) ? allows(c, what, codec_out_slice(&pattern))
-                                  : refuse(c, what, prefix, "too long");
+                                  : targets_refuse(c, what, prefix, "too long");
 }
 
 /* From its first function or reference on, a destination can become any number of tokens. */
@@ -167,7 +169,7 @@ static bool may_copy(struct targets_check *c, const struct origin_stream *o)
 }
 
 /* An import may give the API any prefix. */
-static bool is_call(slice subject, const char *name)
+bool targets_is_call(slice subject, const char *name)
 {
     return subject.len > 0 && memmem(subject.ptr, subject.len, name, strlen(name)) != NULL;
 }
@@ -176,21 +178,30 @@ static bool is_call(slice subject, const char *name)
 static bool feeds_mqtt(slice subject, const struct request *r)
 {
     return (r->has_transform || r->has_mirror || r->sources.count > 0) &&
-           (is_call(subject, ".STREAM.CREATE.$MQTT_") || is_call(subject, ".STREAM.UPDATE.$MQTT_"));
+           (targets_is_call(subject, ".STREAM.CREATE.$MQTT_") ||
+            targets_is_call(subject, ".STREAM.UPDATE.$MQTT_"));
+}
+
+bool targets_read_request(struct targets_check *c, const struct message *m,
+                          const struct codec_json_table *table, void *out, void **memory)
+{
+    struct codec_json_error error;
+    size_t room = 16 * m->data.len + 1024;
+    *memory = malloc(room);
+    struct codec_arena arena = codec_arena_on(*memory, *memory == NULL ? 0 : room);
+    const struct codec_json_options options = {.arena = &arena, .borrow = true};
+    return codec_json_read(table, out, m->data, &options, &error) ||
+           targets_refuse(c, "request", m->subject, "its body cannot be read");
 }
 
 static bool may_request(struct targets_check *c, const struct message *m)
 {
     struct request r = {.has_config = false};
-    struct codec_json_error error;
-    size_t room = 16 * m->data.len + 1024;
-    void *memory = malloc(room);
-    struct codec_arena arena = codec_arena_on(memory, memory == NULL ? 0 : room);
-    const struct codec_json_options options = {.arena = &arena, .borrow = true};
-    bool allowed = codec_json_read(&request_table, &r, m->data, &options, &error) ||
-                   refuse(c, "request", m->subject, "its body cannot be read");
+    void *memory;
+    bool allowed = targets_read_request(c, m, &request_table, &r, &memory);
     if (allowed && feeds_mqtt(m->subject, &r))
-        allowed = refuse(c, "request", m->subject, "hardening.check_targets: it could publish to any topic");
+        allowed = targets_refuse(c, "request", m->subject,
+                                 "hardening.check_targets: it could publish to any topic");
     allowed = allowed && may_receive_on(c, "deliver_subject", r.config.deliver_subject) &&
               may_receive_on(c, "deliver_subject", r.deliver_subject) &&
               (!r.has_republish || may_republish(c, r.republish.dest)) && may_copy(c, &r.mirror);
@@ -215,13 +226,26 @@ bool targets_allowed(struct targets_check *c, const struct message *m)
     if (!may_reply_on(c, m->reply) || !may_reply_on(c, header_of(m->hdr, TARGETS_RESPONSE_TOPIC)) ||
         !may_publish(c, "schedule target", header_of(m->hdr, "Nats-Schedule-Target")))
         return false;
-    if (is_call(m->subject, ".STREAM.RESTORE."))
-        return refuse(c, "request", m->subject, "hardening.check_targets: a backup can name any subject");
+    if (targets_is_call(m->subject, ".STREAM.RESTORE."))
+        return targets_refuse(c, "request", m->subject,
+                              "hardening.check_targets: a backup can name any subject");
     for (size_t i = 0; i < sizeof calls / sizeof calls[0]; i++) {
-        if (is_call(m->subject, calls[i]))
+        if (targets_is_call(m->subject, calls[i]))
             return may_request(c, m);
     }
     return true;
+}
+
+bool targets_allow_response_topic(struct targets_check *c, struct delivery *d, struct account *a, slice hdr)
+{
+    const slice topic = header_of(hdr, TARGETS_RESPONSE_TOPIC);
+    return !api_guard_leads_there(d, a, topic) ||
+           targets_refuse(c, "response topic", topic, "it leads to the JetStream API");
+}
+
+bool targets_are_in_headers(slice hdr)
+{
+    return targets_is_dead_letter(hdr) || header_of(hdr, TARGETS_RESPONSE_TOPIC).len > 0;
 }
 
 bool targets_is_dead_letter(slice hdr)

@@ -1,14 +1,17 @@
 /* targets.h: authorizes the subjects on which a message makes the server, or a responder, publish.
  *
  * These *targets* are its reply subject or MQTT response topic, the target of a schedule, a consumer's
- * deliver subject, and a stream's `republish` destination and external prefixes. The Go server checks none of
- * them, so only `hardening.check_targets` does. The functions run on the publisher's loop and keep nothing.
+ * deliver subject, and a stream's `republish` destination and external prefixes. The Go server checks no
+ * permission for them, so only `hardening.check_targets` does. api_guard.h always keeps them from the API.
+ * The functions run on the publisher's loop and keep nothing.
  */
 #ifndef DELIVERY_TARGETS_H
 #define DELIVERY_TARGETS_H
 
 #include "account/permissions.h"
-#include "delivery/message.h"
+#include "delivery/delivery.h"
+
+#include <midge/json.h>
 
 /* An MQTT 5 subscriber gets this header's value as the response topic of a message without a reply subject.
  */
@@ -27,6 +30,20 @@ struct targets_check {
  * that it may subscribe to. No target may lead into the JetStream API. A request whose targets cannot be read
  * is refused, and so are a restore and a mirror, source or transform for one of MQTT's streams. */
 bool targets_allowed(struct targets_check *c, const struct message *m);
+
+/* Returns false if the headers name an MQTT response topic that leads to the JetStream API (api_guard.h). */
+bool targets_allow_response_topic(struct targets_check *c, struct delivery *, struct account *, slice hdr);
+/* Returns whether the headers have a response topic or claim to be a dead letter's, and so need a check. */
+bool targets_are_in_headers(slice hdr);
+
+/* Writes the refusal, and returns false. */
+bool targets_refuse(struct targets_check *c, const char *what, slice subject, const char *rule);
+/* Returns whether the subject is that call of the JetStream API, such as ".STREAM.CREATE.", under any prefix.
+ */
+bool targets_is_call(slice subject, const char *name);
+/* Reads a request's body into `out`, or refuses it. The caller frees *memory in either case. */
+bool targets_read_request(struct targets_check *c, const struct message *, const struct codec_json_table *,
+                          void *out, void **memory);
 
 /* A redrive puts a dead letter into its stream. Returns false if the headers claim to be one, unless the
  * publisher may both publish to its subject and request that redrive. */

@@ -13,6 +13,9 @@
     OPT_KEY(#name, OPT_FIELD(OPT_BOOL, name), OPT_NONE, OPT_RESTART("hardening." #name), doc)
 static const struct opt_key keys[] = {
     SWITCH(check_targets, "Apply publish permissions to reply, deliver, republish and schedule subjects."),
+    SWITCH(check_reads,
+           "Let a user give a stream only subjects that it may subscribe to, and only mirrors and "
+           "sources of what it may read."),
     SWITCH(refuse_empty_lists,
            "Refuse a configuration with an empty allow list, or an export with `accounts: []`."),
     SWITCH(require_callout_permissions,
@@ -200,7 +203,18 @@ static bool reaches_past_its_list(const struct user_config *u)
         (r->deny.count == 0 && (r->allow.count == 0 || slice_eq_str(r->allow.items[0].subject, ">"))))
         return false;
     return may_publish_some(r, SLICE_LIT("$JS.API.>")) ||
+           (r->allow.count > 0 && may_publish_some(r, SLICE_LIT("$JS.ACK.>"))) ||
            (r->allow.count > 0 && may_publish_some(r, SLICE_LIT("$JS.*.API.>")));
+}
+
+/* A stream's subjects reach past a subscribe list, and its origins past a publish list. */
+static bool reads_past_its_lists(const struct user_config *u)
+{
+    const struct permissions_config *p = u->permissions;
+    return p != NULL &&
+           (p->subscribe.allow.count + p->subscribe.deny.count > 0 || reaches_past_its_list(u)) &&
+           (may_publish_some(&p->publish, SLICE_LIT("$JS.API.STREAM.CREATE.*")) ||
+            may_publish_some(&p->publish, SLICE_LIT("$JS.API.STREAM.UPDATE.*")));
 }
 
 static bool may_be_confined_leaf(const struct user_config *u)
@@ -216,19 +230,24 @@ static bool has_rate(const struct user_config *u)
     return rate_limit_applies(&u->rate);
 }
 
-static bool any_user(const struct options *o, bool (*holds)(const struct user_config *))
+static bool any_configured_user(const struct options *o, bool (*holds)(const struct user_config *))
 {
     for (size_t i = 0; i < o->user_count; i++) {
         if (holds(&o->users[i]))
             return true;
     }
+    return false;
+}
+
+static bool any_user(const struct options *o, bool (*holds)(const struct user_config *))
+{
     for (size_t i = 0; o->oidc != NULL && i < o->oidc->issuer_count; i++) {
         for (size_t k = 0; k < o->oidc->issuers[i].rule_count; k++) {
             if (holds(&o->oidc->issuers[i].rules[k].user))
                 return true;
         }
     }
-    return false;
+    return any_configured_user(o, holds);
 }
 
 const char *opt_open_guard(const struct options *o, enum opt_urgency urgency, size_t i)
@@ -247,13 +266,21 @@ const char *opt_open_guard(const struct options *o, enum opt_urgency urgency, si
         consumer_limits |= js->enabled && (js->max_ack_pending > 0 || (js->max_consumers > 0 && has_peers));
     }
     bool restricted = any_user(o, reaches_past_its_list), confined = any_user(o, may_be_confined_leaf);
+    /* The targets of a token's user are always checked. */
+    bool unchecked = any_configured_user(o, reaches_past_its_list);
+    const char *login = urgency == OPT_WARNING ? opt_open_login(o, &i) : NULL;
+    if (login != NULL)
+        return login;
     const struct {
         bool open, warns;
         const char *text;
     } guards[] = {
-        {!h->check_targets && streams && (jwts || restricted), restricted,
+        {!h->check_targets && streams && (jwts || unchecked), unchecked,
          "a user of the JetStream API can make the server publish where that user may not: set "
          "hardening.check_targets"},
+        {!h->check_reads && streams && (jwts || any_user(o, reads_past_its_lists)), false,
+         "a user who may create or update a stream can read the whole account through it: set "
+         "hardening.check_reads"},
         {o->dead_letter_subjects.count == 0 && streams && (jwts || restricted), false,
          "a consumer keeps its dead-letter subject after its creator has lost that permission: set "
          "dead_letter_subjects"},

@@ -11,6 +11,7 @@
 #include "simulations/mqtt/mqtt_sim.h"
 #include "simulations/mqtt/mqtt_slow_sim.h"
 #include "simulations/operator/operator_sim.h"
+#include "simulations/outage/failed_disk_sim.h"
 #include "simulations/outage/outage_sim.h"
 #include "simulations/pipeline/pipeline_sim.h"
 #include "simulations/planned/planned_sim.h"
@@ -27,17 +28,29 @@ static const struct {
     const char *name;
     sim_run_fn *run;
 } simulations[] = {
-    {"apply", apply_sim_run},     {"cluster", cluster_sim_run},
-    {"fabric", fabric_sim_run},   {"group", group_sim_run},
-    {"keys", keys_sim_run},       {"liveness", liveness_sim},
-    {"mqtt", mqtt_sim},           {"operator", operator_sim},
-    {"pipeline", pipeline_sim},   {"repair", repair_sim_run},
-    {"resize", resize_sim},       {"share", share_sim_run},
-    {"tier", tier_sim},           {"planned", planned_sim},
-    {"guard", guard_sim},         {"guarded-work", guarded_work_sim},
-    {"snapshot", snapshot_sim},   {"mqtt-fleet", mqtt_fleet_sim},
-    {"mqtt-slow", mqtt_slow_sim}, {"copy", copy_sim},
+    {"apply", apply_sim_run},
+    {"cluster", cluster_sim_run},
+    {"fabric", fabric_sim_run},
+    {"group", group_sim_run},
+    {"keys", keys_sim_run},
+    {"liveness", liveness_sim},
+    {"mqtt", mqtt_sim},
+    {"operator", operator_sim},
+    {"pipeline", pipeline_sim},
+    {"repair", repair_sim_run},
+    {"resize", resize_sim},
+    {"share", share_sim_run},
+    {"tier", tier_sim},
+    {"planned", planned_sim},
+    {"guard", guard_sim},
+    {"guarded-work", guarded_work_sim},
+    {"snapshot", snapshot_sim},
+    {"mqtt-fleet", mqtt_fleet_sim},
+    {"mqtt-slow", mqtt_slow_sim},
+    {"copy", copy_sim},
     {"outage", outage_sim},
+    {"api-target", api_target_sim},
+    {"failed-disk", failed_disk_sim},
 };
 enum { SIMULATIONS = sizeof simulations / sizeof simulations[0] };
 

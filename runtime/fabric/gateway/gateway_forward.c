@@ -1,4 +1,5 @@
 /* Messages between clusters: docs/spec/fabric.md 4.9 and 4.10. */
+#include "delivery/api_guard.h"
 #include "fabric/link/frame.h"
 #include "fabric/gateway/gateway_private.h"
 #include "fabric/leaf/leaf_hooks.h"
@@ -56,7 +57,7 @@ static bool has_other_jetstream(struct gateway *g)
 }
 
 static bool send_to(struct gateway *g, struct delivery *d, struct account *a, const struct delivery_frame *to,
-                    slice via, struct message *whole)
+                    struct frame_marks marks, struct message *whole)
 {
     if (has_other_jetstream(g) && gateway_is_for_own_jetstream(g, whole))
         return false;
@@ -70,7 +71,7 @@ static bool send_to(struct gateway *g, struct delivery *d, struct account *a, co
     struct codec_fabric_event e = {.verb = m->hdr.len > 0 ? CODEC_VERB_HMSG : CODEC_VERB_RMSG,
                                    .msg = {.account = a->name}};
     struct frame_texts texts;
-    bool sent = frame_fill(&e, &texts, to, via, m) && link_send(&g->link, d, &e, m);
+    bool sent = frame_fill(&e, &texts, to, marks, m) && link_send(&g->link, d, &e, m);
     frame_texts_free(&texts);
     free(reply.ptr);
     if (sent)
@@ -87,7 +88,7 @@ static bool send_answer(const struct gateways *gs, struct delivery *d, struct ac
     for (size_t i = 0; set != NULL && i < set->count; i++) {
         struct gateway *g = set->gateways[i];
         if (gateway_outbound(g) && slice_eq_str(hash, g->hash.text))
-            return send_to(g, d, a, to, SLICE_EMPTY, m);
+            return send_to(g, d, a, to, (struct frame_marks){0}, m);
     }
     return false;
 }
@@ -100,7 +101,8 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
     slice via = by_leaf ? leaf_via(link_of_peer(from->self)) : SLICE_EMPTY;
     if (to->peer->answers)
         return send_answer(d->host->gateways_ctx, d, a, to, m);
-    return send_to(gateway_of(link_of_peer(to->peer)), d, a, to, via, m);
+    return send_to(gateway_of(link_of_peer(to->peer)), d, a, to,
+                   (struct frame_marks){via, api_guard_needs_mark(from, m)}, m);
 }
 
 /* A request is left to send_to, because its reply may need a prefix. */
@@ -151,7 +153,7 @@ bool gateways_route_mapped_reply(struct gateways *gs, struct delivery *d, struct
         return true;
     }
     m->subject = slice_from(m->subject, MAPPED_REPLY_LEN);
-    from->answer = true;
+    from->answer = from->unrequested = true;
     delivery_publish(d, from, a, m);
     return true;
 }

@@ -1,10 +1,11 @@
 /* Messages over a leaf connection: docs/spec/fabric.md 5.5.1 and 5.6. */
 #include "fabric/link/frame.h"
 #include "account/mapping.h"
+#include "delivery/api_guard.h"
 #include "delivery/mqtt_copy.h"
 #include "delivery/mqtt_warnings.h"
 #include "delivery/mqtt_edge.h"
-#include "delivery/targets.h"
+#include "delivery/stream_reads.h"
 #include "delivery/withheld.h"
 #include "fabric/leaf/leaf_private.h"
 #include "fabric/traced.h"
@@ -72,8 +73,10 @@ static bool send_frame(struct delivery *d, struct origin *from, struct account *
     struct codec_fabric_event e = {.verb = m->hdr.len > 0 ? CODEC_VERB_HMSG : CODEC_VERB_LMSG};
     struct frame_texts texts;
     leaf_note_sent(f, m, d->loop->now);
-    bool sent = frame_fill(&e, &texts, to, f->via[0] != '\0' ? frame_via(from) : SLICE_EMPTY, m) && known &&
-                leaf_peer_takes_size(f, m) && link_send(&f->link, d, &e, m);
+    const struct frame_marks marks = {f->via[0] != '\0' ? frame_via(from) : SLICE_EMPTY,
+                                      f->link.header_allowance > 0 && api_guard_needs_mark(from, m)};
+    bool sent = frame_fill(&e, &texts, to, marks, m) && known && leaf_peer_takes_size(f, m) &&
+                link_send(&f->link, d, &e, m);
     frame_texts_free(&texts);
     if (sent)
         frame_count_out(d, a, ACCOUNT_LEAFS, m);
@@ -236,15 +239,31 @@ static bool checks_dead_letter(struct leaf *f, const struct message *m)
     return false;
 }
 
-static bool may_use_targets(struct leaf *f, const struct message *m)
+static bool leads_to_api(const struct leaf *f, slice reply)
 {
-    bool is_letter = checks_dead_letter(f, m);
-    if (!is_letter && !checks_targets(f))
+    struct delivery *d = delivery_on(f->link.params->delivery, f->link.conn.loop);
+    return !slice_starts(reply, SLICE_LIT("$JS.ACK.")) &&
+           api_guard_leads_there(d, f->principal.account, reply);
+}
+
+static bool passes_permissions(struct leaf *f, struct delivery *d, struct targets_check *c,
+                               const struct message *m)
+{
+    return (!checks_dead_letter(f, m) || targets_allow_dead_letter(c, m->hdr)) &&
+           (m->hdr.len == 0 || targets_allow_response_topic(c, d, f->principal.account, m->hdr)) &&
+           (!checks_targets(f) || targets_allowed(c, m)) &&
+           (!leaf_hardening(f)->check_reads || stream_reads_allowed(c, m));
+}
+
+static bool may_use_targets(struct leaf *f, struct delivery *d, const struct message *m)
+{
+    const bool replies_to_api = leads_to_api(f, m->reply);
+    if (!replies_to_api && f->principal.perms == NULL)
         return true;
     struct targets_check check = {
         .permissions = f->principal.perms, .share = account_share(f->principal.account), .is_server = true};
-    if ((!is_letter || targets_allow_dead_letter(&check, m->hdr)) &&
-        (!checks_targets(f) || targets_allowed(&check, m)))
+    if (replies_to_api ? targets_refuse(&check, "reply", m->reply, "it leads to the JetStream API")
+                       : passes_permissions(f, d, &check, m))
         return true;
     link_log(&f->link, LOG_ERR, "Publish Violation: a message was dropped - User \"%s\" (%s)", f->user,
              check.refusal);
@@ -298,9 +317,9 @@ bool leaf_admits_to_run(struct link *l, const struct codec_fabric_msg *m, bool k
 {
     const struct principal *p = &leaf_of(l)->principal;
     const struct share *share = account_share(p->account);
-    return leaf_size_fits(leaf_of(l), m->size, m->hdr_size) &&
+    return leaf_size_fits(leaf_of(l), m->size, m->hdr_size) && !leads_to_api(leaf_of(l), m->reply) &&
            (p->perms == NULL || m->hdr_size == 0 ||
-            !targets_is_dead_letter(slice_first(m->payload, m->hdr_size))) &&
+            !targets_are_in_headers(slice_first(m->payload, m->hdr_size))) &&
            (known_subject || (is_ordinary(m->subject) && leaf_peer_may_publish(l, m->subject) &&
                               (share == NULL || share->mappings == NULL ||
                                account_mappings_kind(share->mappings, m->subject) == MAPPING_KEEPS)));
@@ -340,7 +359,7 @@ void leaf_on_message(struct link *l, const struct codec_fabric_msg *in, slice pa
                       !slice_eq(before, m.message.subject);
         if (t.on && t.tells && m.message.subject.ptr != in->subject.ptr)
             msg_trace_mapped(&t.trace, d, m.message.subject);
-        if (m.message.subject.len > 0 && may_use_targets(f, &m.message))
+        if (m.message.subject.len > 0 && may_use_targets(f, d, &m.message))
             publish(f, d, &from, before, &m.message);
     }
     traced_end(&t, d);

@@ -1,27 +1,29 @@
 #include "fabric/link/frame.h"
 
 #include "delivery/mapped_reply.h"
+#include "delivery/peers.h"
 
 #include <stdlib.h>
 
 /* ---- to a peer ---- */
 
 /* Names with blanks between them; the caller frees it. */
-static char *join(slice first, const slice *names, size_t count, size_t *len)
+static char *join(struct frame_marks marks, const slice *names, size_t count, size_t *len)
 {
-    size_t need = first.len + 1;
+    size_t need = marks.first.len + 1 + sizeof PEERS_UNREQUESTED;
     for (size_t i = 0; i < count; i++)
         need += names[i].len + 1;
     char *text = malloc(need);
     if (text == NULL)
         return NULL;
-    memcpy(text, slice_ptr(first), first.len);
-    *len = first.len;
-    for (size_t i = 0; i < count; i++) {
+    memcpy(text, slice_ptr(marks.first), marks.first.len);
+    *len = marks.first.len;
+    for (size_t i = !marks.unrequested; i <= count; i++) {
+        const slice name = i == 0 ? SLICE_LIT(PEERS_UNREQUESTED) : names[i - 1];
         if (*len > 0)
             text[(*len)++] = ' ';
-        memcpy(text + *len, names[i].ptr, names[i].len);
-        *len += names[i].len;
+        memcpy(text + *len, name.ptr, name.len);
+        *len += name.len;
     }
     return text;
 }
@@ -55,11 +57,11 @@ static slice reply_for(const struct message *m, char **made)
 }
 
 bool frame_fill(struct codec_fabric_event *e, struct frame_texts *texts, const struct delivery_frame *to,
-                slice via, const struct message *m)
+                struct frame_marks marks, const struct message *m)
 {
-    size_t len = 0, count = to->group_count + (via.len > 0);
+    size_t len = 0, count = to->group_count + (marks.first.len > 0) + marks.unrequested;
     slice reply = reply_for(m, &texts->reply);
-    texts->queues = count == 0 ? NULL : join(via, to->groups, to->group_count, &len);
+    texts->queues = count == 0 ? NULL : join(marks, to->groups, to->group_count, &len);
     e->kind = CODEC_FABRIC_MSG;
     e->msg.subject = m->subject;
     e->msg.reply = reply;
@@ -105,8 +107,13 @@ bool frame_read(struct frame_message *f, struct origin *from, const struct codec
     from->group_count = 0;
     if (groups == NULL)
         return false;
-    while (from->group_count < in->queue_count && codec_fabric_queue_next(&rest, &groups[from->group_count]))
-        from->group_count++;
+    for (size_t i = 0; i < in->queue_count && codec_fabric_queue_next(&rest, &groups[from->group_count]);
+         i++) {
+        if (slice_eq(groups[from->group_count], SLICE_LIT(PEERS_UNREQUESTED)))
+            from->unrequested = true;
+        else
+            from->group_count++;
+    }
     f->message = (struct message){.subject = in->subject,
                                   .reply = in->reply,
                                   .hdr = slice_first(payload, in->hdr_size),
@@ -116,6 +123,7 @@ bool frame_read(struct frame_message *f, struct origin *from, const struct codec
     bool far = is_mapped_reply(in->reply);
     if (far)
         f->message.reply = slice_from(in->reply, MAPPED_REPLY_LEN);
+    from->unrequested |= slice_starts(f->message.reply, SLICE_LIT("$JS.ACK."));
     split_reply(&f->message);
     if (far)
         f->message.mapped_reply = slice_first(in->reply, MAPPED_REPLY_LEN + f->message.reply.len);

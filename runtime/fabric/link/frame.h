@@ -26,11 +26,17 @@ static inline slice frame_via(const struct origin *from)
     return marked ? from->groups[0] : SLICE_EMPTY;
 }
 
-/* Fills `e` with the subject, reply, mark `via` (may be empty), queue groups and sizes. The caller adds
+/* The names that precede a frame's queue groups. */
+struct frame_marks {
+    slice first;      /* such as the result of frame_via; may be empty */
+    bool unrequested; /* adds PEERS_UNREQUESTED */
+};
+
+/* Fills `e` with the subject, reply, marks, queue groups and sizes. The caller adds
  * the verb and the fields that its dialect puts before the subject. `e` borrows from `m` and `texts`.
  * Returns false on allocation failure. The caller must call frame_texts_free in either case. */
 bool frame_fill(struct codec_fabric_event *e, struct frame_texts *texts, const struct delivery_frame *to,
-                slice via, const struct message *m);
+                struct frame_marks marks, const struct message *m);
 /* Frees the strings after the frame has been encoded. */
 void frame_texts_free(struct frame_texts *texts);
 
@@ -59,9 +65,9 @@ struct frame_message {
     slice here[16]; /* holds a few queue group names without an allocation */
 };
 
-/* Builds `f` from a parsed frame and sets from->groups and from->group_count. Splits a gateway reply
- * prefix and the "@subject" suffix of a JetStream ack subject off the reply. `body` is the buffer that
- * holds the payload, or NULL; it is borrowed. Returns false on allocation failure. */
+/* Builds `f` from a parsed frame and sets `groups`, `group_count` and `unrequested` of `from`. Splits a
+ * gateway reply prefix and the "@subject" suffix of a JetStream ack subject off the reply. `body` is the
+ * buffer that holds the payload, or NULL; it is borrowed. Returns false on allocation failure. */
 bool frame_read(struct frame_message *f, struct origin *from, const struct codec_fabric_msg *in,
                 slice payload, struct body *body);
 /* Frees the queue group list that frame_read may have allocated. */

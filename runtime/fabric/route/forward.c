@@ -1,4 +1,5 @@
 /* Messages over a route: docs/spec/fabric.md 3.12. */
+#include "delivery/api_guard.h"
 #include "fabric/link/frame.h"
 #include "fabric/gateway/gateway_hooks.h"
 #include "fabric/traced.h"
@@ -87,7 +88,10 @@ static bool send_frame(struct delivery *d, struct origin *from, struct account *
                                    .msg = {.origin = leaf ? from->cluster : SLICE_EMPTY,
                                            .account = r->account[0] != '\0' ? SLICE_EMPTY : a->name}};
     struct frame_texts texts;
-    size_t waits = frame_fill(&e, &texts, to, mark, m) ? link_send(&r->link, d, &e, m) : 0;
+    const struct frame_marks marks = {mark,
+                                      api_guard_needs_mark(from, m) &&
+                                          atomic_load_explicit(&to->peer->requeues, memory_order_relaxed)};
+    size_t waits = frame_fill(&e, &texts, to, marks, m) ? link_send(&r->link, d, &e, m) : 0;
     frame_texts_free(&texts);
     pace(from, waits, message_size(m));
     if (waits > 0)

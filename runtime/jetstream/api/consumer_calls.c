@@ -1,4 +1,5 @@
 /* Requests that create, update, delete, pause, unpin or describe a consumer. */
+#include "delivery/api_guard.h"
 #include "jetstream/api/advisory.h"
 #include "jetstream/api/api_private.h"
 #include "jetstream/api/requester.h"
@@ -249,6 +250,9 @@ void start_consumer_create(struct js_call *call)
     enum js_error wrong = check_subject(call, b);
     if (wrong == JS_OK && b->config.num_replicas > 1 && !call->api->options.clustered)
         wrong = JS_ERR_STREAM_REPLICAS_NOT_SUPPORTED;
+    /* Only a request is refused for this, so that a stored or restored consumer still opens. */
+    if (wrong == JS_OK && api_guard_is_call(b->config.deliver_subject))
+        wrong = JS_ERR_CONSUMER_INVALID_DELIVER_SUBJECT;
     if (wrong != JS_OK) {
         call_fail(call, wrong);
         return;

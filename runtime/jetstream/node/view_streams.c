@@ -125,6 +125,27 @@ static void check_publishes(const struct hosted_stream *h, struct finding about,
                        (unsigned long long)service.mqtt_refusals);
 }
 
+/* A destination with wildcards may lead to the API for only some messages, which shows when they come. */
+static void check_targets(const struct hosted_stream *h, struct finding about,
+                          const struct finding_sink *sink)
+{
+    const struct stream_config *config = stream_config(h->engine);
+    struct delivery *d = h->shard->delivery;
+    about.subject = config->republish.dest;
+    if (config->has_republish && hosted_stream_leads(h) &&
+        ((h->withheld_at != 0 && js_shard_now(h->shard) - h->withheld_at < WITHHELD_LASTS) ||
+         api_guard_leads_there(d, h->account, about.subject)))
+        problem_report(sink, PROBLEM_TARGET_IS_API, about, "it republishes to %.*s",
+                       LOG_SLICE(about.subject));
+    for (size_t i = 0; i < h->consumers.hosted.count; i++) {
+        const struct hosted_consumer *c = h->consumers.hosted.items[i].value;
+        about.subject = consumer_config(c->engine)->deliver_subject;
+        if (api_guard_leads_there(d, h->account, about.subject))
+            problem_report(sink, PROBLEM_TARGET_IS_API, about, "its consumer %.*s delivers to %.*s",
+                           LOG_SLICE(consumer_name(c->engine)), LOG_SLICE(about.subject));
+    }
+}
+
 struct consumer_search {
     struct finding about;
     const struct finding_sink *sink;

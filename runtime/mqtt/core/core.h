@@ -145,11 +145,12 @@ static inline int64_t mqtt_backoff(int64_t waited)
 /* [loop] Returns whether the account has a subscription to exactly `pattern`, which ends in a wildcard, on
  * this server or another. */
 bool mqtt_is_served(struct mqtt_host *h, struct net_loop *l, struct account *a, slice pattern);
-/* [loop] Publishes a message in the account and expects no reply. Failures are not reported. */
+/* [loop] Publishes a message in the account and expects no reply. It cannot reach the JetStream API.
+ * Failures are not reported. */
 void mqtt_publish_internal(struct mqtt_account *a, struct net_loop *l, slice subject, slice hdr, slice body);
-/* [loop] Publishes a JetStream API request whose replies go to the caller's own subscription on `reply`. */
-void mqtt_publish_with_reply(struct mqtt_account *a, struct net_loop *l, slice subject, slice reply,
-                             slice body);
+/* [loop] Publishes a JetStream API request whose replies go to the caller's own subscription on `reply`,
+ * which may be empty. */
+void mqtt_call_unawaited(struct mqtt_account *a, struct net_loop *l, slice subject, slice reply, slice body);
 /* [loop of `r`] Subscribes `service` in the account. The account's sublist owns the result. Returns NULL on
  * allocation failure. */
 struct sub *mqtt_subscribe(struct mqtt_account *a, struct epoch_reader *r, slice subject,

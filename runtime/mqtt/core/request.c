@@ -92,7 +92,7 @@ struct came {
     uint8_t data[];
 };
 
-static uint32_t publish(struct mqtt_account *a, struct net_loop *l, struct message *m);
+static uint32_t publish(struct mqtt_account *a, struct net_loop *l, struct message *m, bool calls_api);
 static void on_timer(void *ctx);
 
 static struct mqtt_request_table *table_of(const struct mqtt_pending_request *call)
@@ -143,7 +143,7 @@ static void pause_after_failure(struct mqtt_pending_request *call)
 
 static void attempt(struct mqtt_pending_request *call, struct message *m)
 {
-    call->unheard = publish(call->account, call->loop, m) == 0;
+    call->unheard = publish(call->account, call->loop, m, true) == 0;
     call->attempts += !call->unheard;
     if (call->unheard)
         pause_after_failure(call);
@@ -503,9 +503,9 @@ bool mqtt_is_served(struct mqtt_host *h, struct net_loop *l, struct account *a, 
 
 /* ---- sending ---- */
 
-static uint32_t publish(struct mqtt_account *a, struct net_loop *l, struct message *m)
+static uint32_t publish(struct mqtt_account *a, struct net_loop *l, struct message *m, bool calls_api)
 {
-    struct origin from = {.from = FROM_INTERNAL, .client = &a->who};
+    struct origin from = {.from = FROM_INTERNAL, .calls_api = calls_api, .client = &a->who};
     struct message_sizes sizes;
     struct delivery *d = delivery_on(a->host->clients->delivery, l);
     delivery_map(d, a->account, m); /* JetStream may be elsewhere */
@@ -528,25 +528,24 @@ static slice addressed(const struct mqtt_account *a, slice subject)
     return slice_make(text, (size_t)n);
 }
 
-static void send_unawaited(struct mqtt_account *a, struct net_loop *l, struct message *m)
+static void send_unawaited(struct mqtt_account *a, struct net_loop *l, struct message *m, bool calls_api)
 {
     slice given = m->subject, subject = addressed(a, given);
     m->subject = subject;
     if (subject.len > 0 && !a->host->calls[l->index].stopped)
-        publish(a, l, m);
+        publish(a, l, m, calls_api);
     if (subject.len > 0 && subject.ptr != given.ptr)
         free((void *)(uintptr_t)subject.ptr);
 }
 
 void mqtt_publish_internal(struct mqtt_account *a, struct net_loop *l, slice subject, slice hdr, slice body)
 {
-    send_unawaited(a, l, &(struct message){.subject = subject, .hdr = hdr, .data = body});
+    send_unawaited(a, l, &(struct message){.subject = subject, .hdr = hdr, .data = body}, false);
 }
 
-void mqtt_publish_with_reply(struct mqtt_account *a, struct net_loop *l, slice subject, slice reply,
-                             slice body)
+void mqtt_call_unawaited(struct mqtt_account *a, struct net_loop *l, slice subject, slice reply, slice body)
 {
-    send_unawaited(a, l, &(struct message){.subject = subject, .reply = reply, .data = body});
+    send_unawaited(a, l, &(struct message){.subject = subject, .reply = reply, .data = body}, true);
 }
 
 slice mqtt_delete_body(uint64_t seq, char out[MQTT_NAME])

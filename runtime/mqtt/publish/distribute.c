@@ -1,4 +1,5 @@
 /* A message of MQTT to everybody, and what is kept of it: for sessions, and for who subscribes later. */
+#include "delivery/api_guard.h"
 #include "base/container_of.h"
 #include "delivery/mqtt_copy.h"
 #include "mqtt/retained/retained.h"
@@ -208,6 +209,14 @@ static void tell_all(const struct mqtt_publisher *s, struct message *m)
                      m);
 }
 
+/* Returns whether a response topic may also be the reply subject for NATS subscribers. */
+static bool may_be_reply(const struct mqtt_publisher *s, slice topic)
+{
+    struct delivery *d = delivery_on(s->account->host->clients->delivery, s->loop);
+    return !permissions_reserved_reply(topic) && !mqtt_is_jetstream(topic) &&
+           !api_guard_leads_there(d, s->account->account, topic);
+}
+
 /* Only the PUBACK of MQTT 5 can report a full stream. Any other client learns of it by a disconnect. */
 static bool stays_when_full(const struct mqtt_ack *a)
 {
@@ -334,11 +343,10 @@ void mqtt_distribute(const struct mqtt_publisher *s, const struct mqtt_publicati
     } else if (p.retain) {
         retain(s, &p, p.subject, a);
     }
-    struct message m = {
-        .subject = p.subject,
-        .reply = permissions_reserved_reply(p.reply) || mqtt_is_jetstream(p.reply) ? SLICE_EMPTY : p.reply,
-        .hdr = pub_header(s, &p, false, &hdr),
-        .data = p.payload};
+    struct message m = {.subject = p.subject,
+                        .reply = may_be_reply(s, p.reply) ? p.reply : SLICE_EMPTY,
+                        .hdr = pub_header(s, &p, false, &hdr),
+                        .data = p.payload};
     if (m.hdr.len == 0)
         fail_for_memory(s, a);
     else

@@ -204,8 +204,8 @@ void mqtt_matches_free(struct mqtt_matches *list)
 static void delete_seq(struct mqtt_account *a, struct net_loop *l, uint64_t seq)
 {
     char body[MQTT_NAME];
-    mqtt_publish_internal(a, l, SLICE_LIT("$JS.API.STREAM.MSG.DELETE." STREAM), SLICE_EMPTY,
-                          mqtt_delete_body(seq, body));
+    mqtt_call_unawaited(a, l, SLICE_LIT("$JS.API.STREAM.MSG.DELETE." STREAM), SLICE_EMPTY,
+                        mqtt_delete_body(seq, body));
 }
 
 static bool has_expired(const void *now_ms, const struct mqtt_node *n)
@@ -622,7 +622,7 @@ static bool switch_consumer(struct load *load, struct net_loop *l, const char *t
     pthread_mutex_unlock(&r->lock);
     if (old != NULL)
         sublist_remove(a->account->sublist, &l->reader, old);
-    mqtt_publish_internal(a, l, slice_str(subject), SLICE_EMPTY, SLICE_EMPTY);
+    mqtt_call_unawaited(a, l, slice_str(subject), SLICE_EMPTY, SLICE_EMPTY);
     return true;
 }
 

@@ -257,8 +257,8 @@ static void pull(struct mqtt_feed *f, uint32_t batch)
     snprintf(body, sizeof body, "{\"batch\":%u,\"expires\":%lld}", batch, (long long)PULL_EXPIRY);
     f->credit = batch;
     mqtt_feed_retry(f, PULL_EXPIRY + MQTT_SECOND);
-    mqtt_publish_with_reply(s->account, s->loop, slice_str(subject), slice_str(f->consumer->deliver),
-                            slice_str(body));
+    mqtt_call_unawaited(s->account, s->loop, slice_str(subject), slice_str(f->consumer->deliver),
+                        slice_str(body));
 }
 
 /* A subscriber of `#` on this server would keep the request alive at a consumer on another. */
@@ -267,8 +267,8 @@ static void cancel_pull(const struct mqtt_feed *f)
     char subject[2 * MQTT_NAME], body[2 * MQTT_NAME];
     snprintf(subject, sizeof subject, PULL_SUBJECT, f->consumer->durable);
     snprintf(body, sizeof body, PULL_CANCEL "%s", f->consumer->deliver);
-    mqtt_publish_internal(f->session->account, f->session->loop, slice_str(subject), SLICE_EMPTY,
-                          slice_str(body));
+    mqtt_call_unawaited(f->session->account, f->session->loop, slice_str(subject), SLICE_EMPTY,
+                        slice_str(body));
 }
 
 void mqtt_feeds_pull(struct mqtt_session *s, uint32_t room)

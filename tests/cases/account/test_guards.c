@@ -75,9 +75,9 @@ static void test_the_example_sets_every_switch_and_gets_no_warning(void)
 
 static void test_each_open_guard_gets_advice(void)
 {
-    static const char *const keys[] = {"check_targets",  "confine_leaf_mqtt",   "map_wills",
-                                       "charge_wills",   "proxy_protocol_from", "dead_letter_subjects",
-                                       "limit_consumers"};
+    static const char *const keys[] = {"check_targets",   "confine_leaf_mqtt",   "map_wills",
+                                       "charge_wills",    "proxy_protocol_from", "dead_letter_subjects",
+                                       "limit_consumers", "check_reads"};
     for (size_t i = 0; i < COUNT(keys); i++)
         CU_ASSERT_EQUAL(occurrences(all_advice_of(example(false)), keys[i]), 1);
     const char *all = all_advice_of(
@@ -184,14 +184,13 @@ static void test_targets_keep_to_the_publish_list(void)
         {"$JS.API.STREAM.CREATE.S", "", "", "{\"mirror\":{\"external\":{\"deliver\":\"admin\"}}}", false},
         {"$JS.API.STREAM.SNAPSHOT.S", "", "", "{\"deliver_subject\":\"admin.stop\"}", false},
         {"$JS.API.STREAM.RESTORE.S", "", "", "{}", false},
-        {"$JS.API.DIRECT.GET.S", "$JS.API.STREAM.CREATE.X", "", "", false},
         {"$JS.API.STREAM.CREATE.S", "", "", "{\"republish\":{\"src\":\">\",\"dest\":\"$JS.API.>\"}}", false},
         {"$JS.API.CONSUMER.CREATE.S", "", "",
          "{\"config\":{\"deliver_subject\":\"$JS.API.STREAM.CREATE.X\"}}", false},
         {"$JS.API.STREAM.CREATE.S", "", "", "{\"mirror\":{\"external\":{\"api\":\"$JS.API\"}}}", true},
     };
     for (int hardened = 0; hardened < 2; hardened++) {
-        start(example(hardened));
+        start(replaced(example(hardened), "check_reads", "#"));
         struct sim_client *shop = log_in("shop");
         for (size_t i = 0; i < COUNT(rows); i++)
             CU_ASSERT_EQUAL(

@@ -244,6 +244,21 @@ static void a_disk_hangs(void)
     end();
 }
 
+static void a_stream_republishes_to_the_api(void)
+{
+    begin(1);
+    NEED(create("\"republish\":{\"src\":\"s.>\",\"dest\":\"$JS.API.STREAM.DELETE.>\"}"));
+    warns(0, PROBLEM_TARGET_IS_API, "it republishes to $JS.API.STREAM.DELETE.>");
+    update("\"republish\":{\"src\":\"s.>\",\"dest\":\"$JS.>\"}");
+    clears(0, PROBLEM_TARGET_IS_API);
+    NEED(rig_expect(&rig, 0, "s.API.STREAM.DELETE.S", "", "\"seq\":1"));
+    wait_seconds(20);
+    CU_ASSERT(lists(0, PROBLEM_TARGET_IS_API) && count_lines("it republishes to $JS.>") == 1);
+    wait_seconds(60);
+    CU_ASSERT(!lists(0, PROBLEM_TARGET_IS_API));
+    end();
+}
+
 static void links_are_down(void)
 {
     begin(1);
@@ -680,6 +695,7 @@ static const struct {
     [PROBLEM_COPY_STOPPED] = {.run = a_copy_stops_or_lags},
     [PROBLEM_COPY_LAGGING] = {.run = a_copy_stops_or_lags},
     [PROBLEM_STREAM_FULL] = {.run = a_disk_hangs},
+    [PROBLEM_TARGET_IS_API] = {.run = a_stream_republishes_to_the_api},
     [PROBLEM_CONSUMER_OFFLINE] = {.run = servers_go_away},
     [PROBLEM_CONSUMER_NO_LEADER] = {.run = servers_go_away},
     [PROBLEM_CONSUMER_DEGRADED] = {.run = a_follower_cannot_write},

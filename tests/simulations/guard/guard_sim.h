@@ -19,4 +19,8 @@ extern struct guard_totals {
  * limit. All allowed work must complete once, at about the allowed rate. */
 sim_run_fn guarded_work_sim;
 
+/* Draws a deployment, a subject that leads to the JetStream API, and a way to make a server or a responder
+ * publish there. Only a request may arrive. The same way must still reach an ordinary subject. */
+sim_run_fn api_target_sim;
+
 #endif

@@ -1,5 +1,6 @@
 /* The simulations of permissions and rate limits (guard_sim.h), and faults of earlier releases that
  * they must find. The linker puts the wrappers below in the place of the fixed functions. */
+#include "delivery/api_guard.h"
 #include "delivery/withheld.h"
 #include "fabric/leaf/leaf_private.h"
 #include "jetstream/config/metadata.h"
@@ -18,6 +19,9 @@ static enum {
     ACKS_ARE_LIMITED,
     PLACEHOLDERS_ARE_IGNORED,
     WINDOW_IGNORES_THE_LINK,
+    SERVER_CALLS_ITS_API,
+    ANY_REPLY_SUBJECT_PASSES,
+    LINKS_CARRY_NO_MARK,
 } bug;
 
 #define WRAP(name) __typeof__(name) __real_##name, __wrap_##name
@@ -79,6 +83,31 @@ slice __wrap_js_metadata_get(const struct codec_json_map *m, const char *key)
                : __real_js_metadata_get(m, key);
 }
 
+WRAP(api_guard_withhold_call);
+bool __wrap_api_guard_withhold_call(struct delivery *d, struct account *a, slice subject)
+{
+    return bug != SERVER_CALLS_ITS_API && __real_api_guard_withhold_call(d, a, subject);
+}
+
+WRAP(api_guard_follow);
+bool __wrap_api_guard_follow(struct delivery *d, struct account *a, slice subject)
+{
+    return bug != ANY_REPLY_SUBJECT_PASSES && __real_api_guard_follow(d, a, subject);
+}
+
+WRAP(api_guard_needs_mark);
+bool __wrap_api_guard_needs_mark(const struct origin *from, const struct message *m)
+{
+    return bug != LINKS_CARRY_NO_MARK && __real_api_guard_needs_mark(from, m);
+}
+
+static void test_only_requests_reach_the_api(void)
+{
+    CU_ASSERT_EQUAL(sim_seeds_run(SEEDS, api_target_sim), 0);
+    for (unsigned which = SERVER_CALLS_ITS_API; which <= LINKS_CARRY_NO_MARK; which++)
+        CU_ASSERT(sim_seeds_find_bug(&bug, which, SEARCHED, api_target_sim));
+}
+
 static void test_the_servers_agree_with_the_oracle(void)
 {
     CU_ASSERT_EQUAL(sim_seeds_run(SEEDS, guard_sim), 0);
@@ -105,6 +134,7 @@ static void test_planted_faults_are_found(void)
 static const struct unit_test tests[] = {
     UNIT_TEST(test_the_servers_agree_with_the_oracle),
     UNIT_TEST(test_allowed_work_completes),
+    UNIT_TEST(test_only_requests_reach_the_api),
     UNIT_TEST(test_planted_faults_are_found),
 };
 UNIT_MAIN("guards, simulated", tests)

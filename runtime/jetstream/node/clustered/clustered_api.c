@@ -369,7 +369,7 @@ static struct internal_sub *choose_lane(struct internal_sub *box, uint32_t tag, 
 void js_clustered_publish(struct js_clustered *c, slice subject, slice reply, slice data)
 {
     JS_ASSERT_API_LOOP(c->node);
-    const struct js_outgoing out = {.to = subject, .reply = reply, .data = data};
+    const struct js_outgoing out = {.to = subject, .reply = reply, .data = data, .calls_api = reply.len > 0};
     if (!c->ended)
         js_shard_send(c->node->api_shard, c->system, &out);
 }

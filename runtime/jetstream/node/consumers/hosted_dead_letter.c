@@ -20,6 +20,7 @@ static enum consumer_verdict send_now(struct hosted_consumer *c, const struct co
         .reply = slice_str(reply),
         .hdr = m->hdr,
         .data = m->data,
+        .calls_api = m->how == CONSUMER_SEND_REQUEST,
         .client = m->how == CONSUMER_SEND_REQUEST ? &h->requester : NULL,
         /* The API replies in the system account, so a request must not overtake that account's interest. */
         .after = m->how == CONSUMER_SEND_REQUEST ? NULL : h->account};

@@ -19,10 +19,13 @@ static void send_message(void *ctx, const struct stream_message *m)
 
 static void send_republished(void *ctx, const struct stream_message *m)
 {
-    const struct hosted_stream *h = ctx;
+    struct hosted_stream *h = ctx;
+    const uint64_t withheld = h->shard->delivery->kept_from_api;
     if (mqtt_copy_is_announced(m->hdr))
         mqtt_warn(h->shard->delivery->host, h->account, MQTT_WARN_REPUBLISH, m->subject);
     send_message(ctx, m);
+    if (h->shard->delivery->kept_from_api != withheld)
+        h->withheld_at = js_shard_now(h->shard);
 }
 
 static bool offer_message(void *ctx, const struct stream_message *m)

@@ -129,8 +129,11 @@ enum delivery_verdict js_shard_send(struct js_shard *s, struct account *a, const
 {
     JS_ASSERT_OWNER(s);
     struct message_sizes sizes;
-    struct origin from = {
-        .from = FROM_INTERNAL, .patient = out->may_retry, .client = out->client, .after = out->after};
+    struct origin from = {.from = FROM_INTERNAL,
+                          .patient = out->may_retry,
+                          .calls_api = out->calls_api,
+                          .client = out->client,
+                          .after = out->after};
     struct message m = {
         .subject = out->to, .shown = out->shown, .reply = out->reply, .hdr = out->hdr, .data = out->data};
     message_sizes(&m, &sizes);

@@ -138,6 +138,7 @@ struct js_outgoing {
     slice reply;
     slice hdr;
     slice data;
+    bool calls_api;                     /* It is a request, which alone may reach the JetStream API. */
     bool may_retry;                     /* a subscriber with a full outbox may refuse it for now */
     const struct origin_client *client; /* the requester, for service imports; or NULL */
     const struct account *after;        /* see struct origin; or NULL */

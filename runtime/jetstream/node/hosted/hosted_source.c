@@ -32,8 +32,13 @@ struct hosted_source {
 static bool send_message(void *ctx, const struct stream_message *m)
 {
     struct hosted_source *s = ctx;
-    const struct js_outgoing out = {
-        .to = m->subject, .reply = m->reply, .hdr = m->hdr, .data = m->data, .client = &s->stream->requester};
+    /* The messages without a reply subject are replies to flow control, whose subjects the origin chooses. */
+    const struct js_outgoing out = {.to = m->subject,
+                                    .reply = m->reply,
+                                    .hdr = m->hdr,
+                                    .data = m->data,
+                                    .calls_api = m->reply.len > 0,
+                                    .client = &s->stream->requester};
     return js_shard_send(s->stream->shard, s->stream->account, &out) == DELIVERY_YES;
 }
 

@@ -156,6 +156,7 @@ struct hosted_stream {
         int64_t due;
         uint64_t written;
     } checkpoint;
+    int64_t withheld_at;          /* monotonic: when a republished message was last kept from the API; or 0 */
     struct hosted_source *source; /* NULL unless it runs a mirror or sources here */
     struct hosted_queues *queues; /* NULL unless it is $MQTT_msgs; hosted_mqtt.c */
 

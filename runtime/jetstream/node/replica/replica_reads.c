@@ -201,7 +201,8 @@ static bool pass_to_peer(void *ctx, struct held_request *held)
 {
     const struct replica_reads *r = ctx;
     const struct internal_msg *m = &held->msg;
-    const struct js_outgoing out = {.to = m->subject, .reply = m->reply, .hdr = m->hdr, .data = m->data};
+    const struct js_outgoing out = {
+        .to = m->subject, .reply = m->reply, .hdr = m->hdr, .data = m->data, .calls_api = true};
     return ((struct held_get *)held)->answer == hosted_stream_get &&
            js_shard_send(r->stream->shard, r->stream->account, &out) == DELIVERY_YES;
 }

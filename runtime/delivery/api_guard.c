@@ -1,0 +1,130 @@
+#include "delivery/api_guard.h"
+
+#include "account/mapping.h"
+#include "account/reply_prefix.h"
+#include "base/log.h"
+#include "delivery/import_private.h"
+
+#include <midge/subject.h>
+
+enum {
+    STEPS_MAX = 256, /* subjects that one search looks at; a longer search counts as leading to the API */
+    LOGGED_MAX = 200 /* bytes of a subject */
+};
+
+static bool starts_with_any(slice subject, const char *const *prefixes)
+{
+    while (*prefixes != NULL && !slice_starts(subject, slice_str(*prefixes)))
+        prefixes++;
+    return *prefixes != NULL;
+}
+
+bool api_guard_is_call(slice subject)
+{
+    slice rest = reply_prefix_strip(subject), domain;
+    if (!slice_starts(rest, SLICE_LIT("$JS.")))
+        return false;
+    rest = slice_from(rest, sizeof "$JS." - 1);
+    if (slice_starts(rest, SLICE_LIT("API.")))
+        return true;
+    /* The third token of an ack or of flow control is a stream or a domain, which may be named API. */
+    return codec_subject_token(&rest, &domain) && !slice_eq_str(domain, "ACK") &&
+           !slice_eq_str(domain, "FC") && slice_starts(rest, SLICE_LIT("API.")) &&
+           !slice_starts(rest, SLICE_LIT("API.$KV.")) && !slice_starts(rest, SLICE_LIT("API.$OBJ."));
+}
+
+/* ---- where a subject leads ---- */
+
+/* A subject's arrival in an account. Each takes one level of the loop's scratch memory, as a publish does. */
+struct arrival {
+    struct delivery *delivery;
+    struct account *account;
+    const struct import_step *steps;
+    unsigned *budget;
+};
+
+static bool stays_away(struct arrival *, const struct share *, slice subject);
+
+static bool has_passed(const struct import_step *s, const struct service_import *im)
+{
+    while (s != NULL && s->export != im->export)
+        s = s->before;
+    return s != NULL;
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): DELIVERY_DEPTH_MAX bounds it. */
+static bool import_stays_away(const struct arrival *at, const struct sub *sub, slice subject)
+{
+    struct delivery *d = at->delivery;
+    const struct service_import *im = (const struct service_import *)sub->target;
+    if (delivery_kind(sub) != DELIVERY_SERVICE_IMPORT ||
+        (sub->flags & (IMPORT_SUB_ANSWERS | IMPORT_SUB_MAPPED)) != 0 || has_passed(at->steps, im))
+        return true;
+    const struct import_step step = {im, im->export, at->steps};
+    const slice there = import_subject_there(im, subject, &d->levels[d->depth].subject);
+    return there.len > 0 &&
+           stays_away(&(struct arrival){d, im->exporter->account, &step, at->budget}, im->exporter, there);
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion) */
+static bool mapped_stays_away(void *arrival, slice subject)
+{
+    const struct arrival *at = arrival;
+    struct delivery *d = at->delivery;
+    if (api_guard_is_call(subject) || *at->budget == 0)
+        return false;
+    --*at->budget;
+    if (d->depth + 1 == DELIVERY_DEPTH_MAX) /* No publish gets further. */
+        return true;
+    bool stays = true;
+    d->depth++;
+    const struct sublist_result *r = delivery_match(d, at->account, subject);
+    for (uint32_t i = 0; stays && i < r->plain_count; i++)
+        stays = import_stays_away(at, r->plain[i], subject);
+    d->depth--;
+    return stays;
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion) */
+static bool stays_away(struct arrival *at, const struct share *share, slice subject)
+{
+    bool is_mapped = share != NULL && share->mappings != NULL &&
+                     account_mappings_kind(share->mappings, subject) != MAPPING_KEEPS;
+    return is_mapped ? account_mappings_all(share->mappings, subject, mapped_stays_away, at)
+                     : mapped_stays_away(at, subject);
+}
+
+bool api_guard_follow(struct delivery *d, struct account *a, slice subject)
+{
+    unsigned budget = STEPS_MAX;
+    subject = reply_prefix_strip(subject);
+    /* The server's own replies are not mapped, so a mapping away from the API excuses nothing. */
+    return api_guard_is_call(subject) ||
+           !stays_away(&(struct arrival){d, a, NULL, &budget}, account_share(a), subject);
+}
+
+/* ---- messages that are no requests ---- */
+
+bool api_guard_withhold_call(struct delivery *d, struct account *a, slice subject)
+{
+    if (!api_guard_is_call(subject))
+        return false;
+    d->kept_from_api++;
+    atomic_fetch_add_explicit(&a->cells[d->slot].withheld, 1, memory_order_relaxed);
+    if (d->host->log != NULL)
+        log_limited_key(
+            d->host->log, LOG_WRN, a->name,
+            "Withheld a message on \"%.*s\" in account \"%.*s\": the JetStream API takes no reply, "
+            "delivery or republished message",
+            LOG_SLICE(slice_first(subject, LOGGED_MAX)), LOG_SLICE(a->name));
+    return true;
+}
+
+bool api_guard_needs_mark(const struct origin *from, const struct message *m)
+{
+    static const char *const servers_own[] = {"$NRG.", "$JSC.",      "$SYS.",         "$MQTT.",
+                                              "_GR_.", "$JS.EVENT.", "$JS.ACK.$MQTT", NULL};
+    /* Its reply subject shows a delivery for what it is. */
+    return api_guard_is_unrequested(from) && !api_guard_is_inbox(m->subject) &&
+           !slice_starts(m->reply, SLICE_LIT("$JS.ACK.")) && !starts_with_any(m->subject, servers_own);
+}
