@@ -186,6 +186,16 @@ static void note_needs(struct js_clustered *c, struct api_view view, enum js_req
     }
 }
 
+/* The members of a stream without a leader reply from their own state. One with a hung disk may never do so.
+ */
+static bool cannot_describe(struct js_clustered *c, slice account, slice stream)
+{
+    if (!js_clustered_has_failed(c) || !js_cluster_disk_fails(c->node->cluster))
+        return false;
+    const struct asset_stream *s = meta_engine_stream(c->table, account, stream);
+    return s != NULL && js_clustered_role(c, s, NULL) == API_LEADERLESS;
+}
+
 enum js_disposition js_clustered_responder(void *node, enum js_request_scope asked, slice account,
                                            slice stream, slice consumer, struct js_failure *why)
 {
@@ -201,6 +211,10 @@ enum js_disposition js_clustered_responder(void *node, enum js_request_scope ask
         return JS_REFUSE;
     }
     enum js_disposition d = api_responder(&scene, asked, account, stream, consumer, why);
+    if (d == JS_HANDLE_HERE && asked == JS_SCOPE_STREAM_INFO && cannot_describe(c, account, stream)) {
+        js_fail(why, JS_ERR_CLUSTER_NOT_AVAIL);
+        return JS_REFUSE_LATER;
+    }
     /* A member that cannot write its log follows no leader, although others that have failed may have one. */
     if (d == JS_REFUSE && asked == JS_SCOPE_META &&
         raft_node_error(raft_group_node(js_cluster_meta(c->node->cluster))) != 0)
