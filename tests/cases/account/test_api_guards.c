@@ -39,7 +39,7 @@ static void test_which_subjects_are_calls(void)
                                         "$JS.hub.API.INFO",
                                         "$JS.API.API.INFO",
                                         "$JS.S.API.INFO",
-                                        "_GR_.cccccc.ssssss." DELETE_V,
+                                        ("_GR_.cccccc.ssssss." DELETE_V),
                                         "$GR.cccc.$JS.hub.API.INFO"};
     static const char *const others[] = {"",
                                          "$JS.",
