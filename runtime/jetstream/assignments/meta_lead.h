@@ -138,7 +138,7 @@ struct asset_name;
  * after $SYS.JSC. The Go server and earlier releases ignore that. */
 #define META_MOVE_REQUEST "CONSUMER.ASSIGNMENT.MOVE"
 /* Assigns the consumer, with that state, to another server of its stream. It ignores a request that is
- * invalid or obsolete, or if no other server can serve. */
+ * invalid or obsolete, or if no other midge server can serve. */
 bool meta_lead_move_consumer(struct meta_lead *, slice body, struct js_failure *);
 /* [any server] Appends the body of such a request. `group` is the name in the consumer's assignment, and
  * `state` is JSON. After an allocation failure codec_out_ok is false. */
