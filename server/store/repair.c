@@ -3,6 +3,7 @@
  * The copy is written to NEW_DIR/jetstream.unfinished. Until it is complete, NEW_DIR/jetstream is a regular
  * file, so that no server starts on a part of the copy, or starts empty. */
 #include "server/store/tool.h"
+#include "server/store/repair_meta.h"
 #include "base/terminal_text.h"
 #include "jetstream/directory/account_dirs.h"
 #include "store/notes.h"
@@ -36,6 +37,7 @@ struct salvage_run {
     uint64_t done;
     uint64_t messages;
     size_t streams;
+    bool is_member; /* of a cluster */
 };
 
 static int64_t now_ns(void)
@@ -115,10 +117,20 @@ static bool open_anyhow(struct salvage_run *r, const struct tree_stream *s, stru
     *o = (struct opened){.tree = r->tree, .where = s, .log = tool_log, .log_ctx = lines};
     if (!files_path(path, s->dir, "meta.key") || disk_stat(r->tree->disk, path, &st) != -ENOENT)
         return false;
+    struct byte_buf lifted = {0};
     bool known = files_path(path, s->dir, "meta.inf") &&
                  files_read(r->tree->disk, path, 16u << 20, &o->meta.json) == STORE_OK &&
+                 repair_lift_limits(&o->meta.json, &lifted) &&
                  config_read(buf_view(&o->meta.json), &o->config, why) &&
                  slice_eq_str(o->config.name, s->name);
+    if (known && lifted.len > 0 && !r->is_member) {
+        char text[512];
+        snprintf(text, sizeof text,
+                 "its limits may be damaged, and are lifted; set them again if they were right: %.*s",
+                 (int)lifted.len, (const char *)lifted.ptr);
+        tool_damage(r->tool, s, text);
+    }
+    buf_free(&lifted);
     if (!known) {
         stream_config_free(&o->config);
         o->meta.json.len = 0;
@@ -131,7 +143,7 @@ static bool open_anyhow(struct salvage_run *r, const struct tree_stream *s, stru
     opt.sync = STORE_SYNC_NEVER;
     if (file_store_open(&opt, &o->store) != STORE_OK)
         return false;
-    if (!known)
+    if (!known && !r->is_member)
         tool_damage(r->tool, s, "its configuration is recreated with default limits and settings");
     return known || make_meta(o);
 }
@@ -341,6 +353,19 @@ static enum store_rc leave_unverified(const struct salvage_run *r, const char *d
     return files_rc(disk_sync_dir(r->disk, msgs));
 }
 
+/* A member runs a stream with damaged metadata from its assignment, but takes intact metadata that differs
+ * for another stream's. So its copy gets the files as they are. */
+static enum store_rc keep_metadata(struct salvage_run *r, const struct tree_stream *s, const char *dir)
+{
+    enum store_rc rc = meta_remove(r->disk, dir);
+    if (rc == STORE_OK)
+        rc = copy_file(r, s->dir, dir, "meta.inf");
+    if (rc == STORE_OK)
+        rc = copy_file(r, s->dir, dir, "meta.sum");
+    tool_damage(r->tool, s, "its metadata is copied as it is, because a member runs it from its assignment");
+    return rc;
+}
+
 static void tell_lost(struct salvage_run *r, struct opened *o)
 {
     struct store_lost lost[64];
@@ -365,6 +390,11 @@ static void repair_stream(struct salvage_run *r, const struct tree_stream *s)
     if (!good) {
         tool_damage(r->tool, s, why);
         opened_close(&o);
+        good = repair_encrypted_sum(r->tree, s) && tree_open_stream(r->tree, s, &o, tool_log, &lines, why);
+    }
+    bool is_guessed = !good;
+    if (!good) {
+        opened_close(&o);
         good = open_anyhow(r, s, &o, &lines);
     }
     const struct store_root target = {.disk = r->disk, .dir = r->root};
@@ -374,6 +404,8 @@ static void repair_stream(struct salvage_run *r, const struct tree_stream *s)
         rc = copy_stream(r, &o, dir);
     if (rc == STORE_OK && o.config.num_replicas > 1)
         rc = leave_unverified(r, dir);
+    if (rc == STORE_OK && is_guessed && r->is_member)
+        rc = keep_metadata(r, s, dir);
     if (note_write(r, rc) == STORE_OK) {
         r->streams++;
         tell_lost(r, &o);
@@ -471,6 +503,7 @@ static bool copy_owner(struct salvage_run *r)
         terminal_printf(stderr, "midge-store: %s; the copy is recorded as a member's\n", err);
         r->tool->damage = true;
     }
+    r->is_member = known && found.owner.member;
     found.owner.member |= !known;
     enum store_rc rc = found.owner.member ? owner_write(&target, &found.owner) : STORE_OK;
     if (rc == STORE_OK && found.owner.member && adopt_list_read(source.disk, from, &list) == STORE_OK &&

@@ -174,6 +174,52 @@ def test_a_backup_keeps_what_it_does_not_continue(p):
                 p.run("stream", "verify", run.stderr.split()[-1])
 
 
+def repair(p, server, store, damage, *options):
+    """Stops the server, damages stream S, and puts the repaired store in its place. Returns what the command prints."""
+    server.terminate()
+    server.wait()
+    damage(p.dir / store / "jetstream/$G/streams/S")
+    run = attempt(p, "store", "repair", *options, store, "fixed")
+    shutil.rmtree(p.dir / store)
+    (p.dir / "fixed").rename(p.dir / store)
+    return run.stdout + run.stderr
+
+
+def change_a_digit(stream):
+    (stream / "meta.inf").write_text((stream / "meta.inf").read_text().replace('"max_msgs":9', '"max_msgs":1'))
+
+
+def test_a_repair_trusts_no_damaged_limit(p):
+    if p.program != MIDGE:
+        return
+    for store, key, damage in (("plain", "", change_a_digit), ("sealed", "k", lambda s: (s / "meta.sum").unlink()),
+                               ("wrong", "k", lambda s: (s / "meta.sum").write_text("0" * 16))):
+        config = f"jetstream {{ store_dir: {store}{f', key: {key}' if key else ''} }}"
+        server = p.serve(config)[0]
+        p.run("stream", "add", "S", "--max-msgs", 9)
+        p.run("pub", "-Jq", "S", "m", "--count", 3)
+        said = repair(p, server, store, damage, *(["--key", key] if key else []))
+        p.serve(config)
+        assert payloads(p, "S") == ["m"] * 3 and (key or "max_msgs 1" in said), said
+        assert p.json("stream", "info", "S")["config"]["max_msgs"] == (9 if key else -1)
+
+
+def test_a_repair_invents_no_metadata_for_a_member(p):
+    if p.program != MIDGE:
+        return
+    routes, monitors = [p.port() for _ in range(2)], [p.port() for _ in range(2)]
+    configs = [f"jetstream {{ store_dir: n{i} }}\nhttp: 127.0.0.1:{monitors[i]}\ncluster {{ name: c, listen: "
+               f"127.0.0.1:{routes[i]}, routes: [nats://127.0.0.1:{routes[1 - i]}] }}" for i in range(2)]
+    servers = [p.serve(config, f"n{i}")[0] for i, config in enumerate(configs)]
+    p.run("health", f"http://127.0.0.1:{monitors[1]}", "--wait", "60s")
+    fill(p, "S", "m")
+    i = int(p.json("stream", "info", "S")["cluster"]["leader"][1])
+    repair(p, servers[i], f"n{i}", lambda stream: (stream / "meta.inf").write_text("{"))
+    p.serve(configs[i], f"n{i}")
+    p.run("health", f"http://127.0.0.1:{monitors[i]}", "--wait", "60s")
+    assert payloads(p, "S") == ["m"] * 2
+
+
 def test_an_object_stays_whole_without_the_right_to_purge(p):
     p.serve(DENYING % ("js", "PURGE.*"))
     p.run("object", "add", "B")
