@@ -52,7 +52,8 @@ static bool note_changes(struct survey *s, const char *path, int64_t since, unsi
             has_new_names |= note_changes(s, below, since, depth + 1);
     }
     files_free_list(&l);
-    if (has_changed || has_new_names)
+    /* An empty file needs only its name, and the open of a FIFO would block. */
+    if ((has_changed && (there.is_dir || there.size > 0)) || has_new_names)
         note_path(s, path);
     return has_changed;
 }

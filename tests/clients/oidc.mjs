@@ -398,7 +398,7 @@ const tests = {
         const peer = await startThings({ more: oidc(`
             { match { sub: mover }, account: APP }
             { match { sub: leaver }, account: APP }
-            { account: APP, permissions { subscribe: [a, b] } }`).replace('{user: admin', '{user: ada}, {user: admin') });
+            { account: APP, permissions { subscribe: [a, b] } }`).replace('{user: admin', '{user: ada, password: unused}, {user: admin') });
         const [stays, mover, leaver] = await Promise.all(['ada', 'mover', 'leaver'].map((sub) => peer.connect({ token: token({ sub }) })));
         const client = await device(`mqtt://${peer.mqtt}`, { password: token() });
         const kept = stays.subscribe('a');
