@@ -481,6 +481,10 @@ bool replica_may_reopen(struct hosted_stream *h)
         hosted_store_state(h).last == 0)
         return true;
     const struct raft_status s = js_group_state(r->member.group);
+    struct stream_group_status applier;
+    stream_group_status(r->engine, &applier);
+    if (!applier.broken || s.role == RAFT_CLOSED) /* A consumer or the log has failed, and no entry. */
+        return true;
     if (s.leader == 0 || s.term != r->witness.term) {
         r->witness.term = s.leader != 0 ? s.term : 0;
         r->witness.since = h->shard->loop->now;

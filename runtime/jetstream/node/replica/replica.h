@@ -81,8 +81,9 @@ void replica_check_lead(struct hosted_stream *, struct leader_waiter *);
  * They fail if this server cannot propose now, or the entry is too large. The caller keeps the task. */
 bool replica_purge(struct hosted_stream *, const struct js_task *, struct js_failure *);
 bool replica_remove(struct hosted_stream *, const struct js_task *, struct js_failure *);
-/* Returns whether a replica that has failed may be closed and opened again. That empties a memory stream, so
- * another member must have shown that it leads with the messages. Call it repeatedly until it does. */
+/* Returns whether a replica that has failed may be closed and opened again. That empties a memory stream. So
+ * after an entry has failed, another member must have shown that it leads with the messages. Call it
+ * repeatedly until it does. */
 bool replica_may_reopen(struct hosted_stream *);
 
 /* ---- queries that accept NULL for an R1 stream ---- */
