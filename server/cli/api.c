@@ -54,11 +54,31 @@ static bool request(slice subject, slice headers, slice body, bool resend, struc
     }
 }
 
+/* The server writes &, < and > with six bytes each, so a configuration that it has taken can come back larger
+ * than max_payload. Returns the JSON without those escapes. */
+static slice without_html_escapes(slice json)
+{
+    struct codec_out out = cli_buffer();
+    for (size_t i = 0; i < json.len; i++) {
+        const slice rest = slice_from(json, i);
+        const char *plain = slice_starts(rest, SLICE_LIT("\\u0026"))   ? "&"
+                            : slice_starts(rest, SLICE_LIT("\\u003c")) ? "<"
+                            : slice_starts(rest, SLICE_LIT("\\u003e")) ? ">"
+                                                                       : NULL;
+        codec_out_put(&out,
+                      plain != NULL ? slice_str(plain) : slice_first(rest, rest.ptr[0] == '\\' ? 2 : 1));
+        i += plain != NULL ? 5 : rest.ptr[0] == '\\';
+    }
+    return codec_out_slice(&out);
+}
+
 static slice exchange(slice suffix, slice body, int64_t timeout, bool patient)
 {
     slice subject = api_subject(suffix);
     struct nats_message m;
     connection_info(); /* the timeout begins after the login */
+    if (body.len > (size_t)connection_max_payload())
+        body = without_html_escapes(body);
     int64_t deadline = cli_now() + timeout;
     do {
         if (!request(subject, SLICE_EMPTY, body, patient || only_reads(suffix), &m, deadline))

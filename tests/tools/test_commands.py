@@ -455,6 +455,17 @@ def test_backups(p):
     p.run("stream", "restore", "in/here", code=REFUSED)
 
 
+def test_a_configuration_that_grows_by_its_escapes_is_restored(p):
+    """The server writes each ">" with six bytes, which takes this configuration above max_payload."""
+    subjects = [f"t.{i}.>" for i in range(600)] + [r"a\u003e"]
+    p.serve("jetstream { store_dir: js }\nmax_payload: 8KB")
+    p.run("request", "$JS.API.STREAM.CREATE.S", json.dumps({"name": "S", "subjects": subjects}, separators=(",", ":")))
+    p.run("stream", "backup", "S", "b")
+    p.run("stream", "rm", "S", "-f")
+    p.run("stream", "restore", "b")
+    assert p.json("stream", "info", "S")["config"]["subjects"] == subjects
+
+
 def plain_archive(state, count):
     """Returns an archive of so many small messages in one uncompressed S2 chunk."""
     def entry(name, seq, data):
