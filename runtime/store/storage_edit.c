@@ -163,8 +163,7 @@ static int hide_remains(struct disk *d, const char *path)
     return -ENOTEMPTY;
 }
 
-/* Returns true if the directory has nothing that a later stream or consumer of its name could read. */
-static bool is_emptied(struct disk *d, const char *dir)
+bool storage_is_emptied(struct disk *d, const char *dir)
 {
     struct files_list l = {0};
     bool emptied = files_list_dir(d, dir, &l) == STORE_OK;
@@ -188,7 +187,7 @@ static int remove_directory(struct disk *d, const char *path)
     if (rc != -ENOTEMPTY && rc != -EBUSY && rc != -EACCES && rc != -EPERM)
         return rc;
     const int hidden = hide_remains(d, path);
-    return hidden == 0 ? 0 : hidden == -EBUSY && is_emptied(d, path) ? disk_sync_dir(d, path) : rc;
+    return hidden == 0 ? 0 : hidden == -EBUSY && storage_is_emptied(d, path) ? disk_sync_dir(d, path) : rc;
 }
 
 int storage_remove_path(struct disk *d, const char *path)

@@ -42,6 +42,8 @@ void storage_edits_free(struct storage_edits *);
 
 /* Writes to a file without the journal and without an fsync. `flags` are those of disk_open. */
 int storage_write_at(struct disk *, const char *path, int flags, uint64_t at, slice bytes);
+/* Returns true if the directory has nothing that a stream or consumer of its name could read. */
+bool storage_is_emptied(struct disk *, const char *dir);
 /* Returns the path of the directory that contains `path`; it is empty for a path without a slash. */
 slice storage_parent(slice path);
 

@@ -17,7 +17,7 @@
 #include "store/storage.h"
 
 struct storage_hold {
-    slice dir;       /* as the journal names it, which is relative to its own directory */
+    slice dir;       /* as the journal names it, which is relative to its own directory; a NUL follows */
     int error;       /* -errno */
     bool is_deleted; /* Only its removal is left to do. It can then also be a consumer's directory. */
 };

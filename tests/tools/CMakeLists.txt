@@ -21,6 +21,7 @@ target_compile_options(odd-disk PRIVATE -fno-sanitize=all -fvisibility=default)
 target_link_options(odd-disk PRIVATE -fno-sanitize=all)
 midge_add_test(start tests/tools/test_start.sh ${CMAKE_BINARY_DIR} $<TARGET_FILE:odd-disk>)
 
+midge_add_test(foreign_files tests/tools/test_foreign_files.sh ${CMAKE_BINARY_DIR})
 midge_add_test(identity tests/tools/test_identity.sh ${CMAKE_BINARY_DIR})
 
 # The installed library is that of a build without sanitizers: a program without them cannot link one with.

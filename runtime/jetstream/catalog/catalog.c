@@ -1,5 +1,6 @@
 /* The catalog's lifecycle and its accounts. */
 #include "jetstream/catalog/catalog_private.h"
+#include "base/letter_case.h"
 #include <assert.h>
 #include <stdlib.h>
 
@@ -67,4 +68,17 @@ void meta_account_drop(struct meta *m, slice name)
     struct meta_account *a = names_take(&m->accounts, name);
     if (a != NULL)
         account_free(a);
+}
+
+bool meta_check_twins(const struct meta *m, const struct names *siblings, slice name, enum js_error error,
+                      struct js_failure *f)
+{
+    for (size_t i = 0; m->options.ignores_case && i < siblings->count; i++) {
+        const slice other = siblings->items[i].name;
+        if (text_equal_lower(other, name))
+            return js_fail_text(f, error,
+                                "name differs from \"%.*s\" only in case, which the file system ignores",
+                                (int)other.len, (const char *)other.ptr);
+    }
+    return true;
 }

@@ -26,7 +26,8 @@ struct meta_options {
     struct js_server_limits limits;
     int64_t max_memory; /* bytes that all streams together may reserve with max_bytes */
     int64_t max_storage;
-    bool clustered; /* streams may have replicas */
+    bool clustered;    /* streams may have replicas */
+    bool ignores_case; /* Names that differ only in case would share a directory. */
     /* Returns true if the subject has a subscriber in the account. Required. */
     bool (*has_interest)(void *ctx, slice account, slice subject);
     /* Calls account_mappings_all with the account's mappings. May be NULL if there are none. */

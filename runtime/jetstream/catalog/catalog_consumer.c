@@ -121,7 +121,8 @@ static bool check_name(slice name, bool durable, struct js_failure *f)
 static struct meta_consumer *create(struct meta_stream *s, slice name, struct consumer_config *config,
                                     int64_t now, struct js_failure *f)
 {
-    if (!check_name(name, config->durable_name.len > 0, f))
+    if (!check_name(name, config->durable_name.len > 0, f) ||
+        !meta_check_twins(s->account->meta, &s->consumers, name, JS_ERR_CONSUMER_CREATE, f))
         return NULL;
     consumer_config_default_threshold(config);
     struct meta_consumer *c = meta_consumer_load(s, name, config, now, NULL);

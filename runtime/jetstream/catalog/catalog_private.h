@@ -30,6 +30,9 @@ bool meta_check_new(const struct meta_account *, const struct stream_config *, s
 bool meta_check_growth(const struct meta_account *, const struct stream_config *old,
                        const struct stream_config *, struct js_failure *);
 
+/* Checks that a new name cannot share its directory with one of its siblings. */
+bool meta_check_twins(const struct meta *, const struct names *siblings, slice name, enum js_error,
+                      struct js_failure *);
 /* Check the size of a requested configuration. `old` is NULL, or the configuration that it replaces, which an
  * earlier release may have made larger than the limit. */
 bool meta_check_stream_size(const struct stream_config *old, const struct stream_config *,

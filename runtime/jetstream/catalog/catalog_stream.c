@@ -78,8 +78,10 @@ static bool check_source_count(const struct stream_config *c, size_t had, struct
 }
 
 /* No folder can have a name with a zero byte in it. */
-static bool check_dir_name(const struct stream_config *c, struct js_failure *f)
+static bool check_dir_name(const struct meta_account *a, const struct stream_config *c, struct js_failure *f)
 {
+    if (!meta_check_twins(a->meta, &a->streams, c->name, JS_ERR_STREAM_CREATE, f))
+        return false;
     return memchr(c->name.ptr, 0, c->name.len) == NULL ||
            js_fail_text(f, JS_ERR_STREAM_CREATE, "%s", "error creating store for stream");
 }
@@ -137,7 +139,7 @@ enum meta_verdict meta_stream_create(struct meta_account *a, struct stream_confi
         return META_REFUSED;
     }
     if (!meta_check_stream_size(NULL, c, f) || !meta_check_new(a, c, f) || !check_filters(c, f) ||
-        !check_overlap(a, c, f) || !check_dir_name(c, f))
+        !check_overlap(a, c, f) || !check_dir_name(a, c, f))
         return META_REFUSED;
     *stream = meta_stream_load(a, c, now, NULL);
     if (*stream != NULL)
@@ -162,7 +164,7 @@ struct meta_stream *meta_stream_restore(struct meta_account *a, struct stream_co
         js_fail(f, JS_ERR_STREAM_NAME_EXIST_RESTORE_FAILED);
         return NULL;
     }
-    if (!check_filters(c, f) || !check_overlap(a, c, f) || !check_dir_name(c, f))
+    if (!check_filters(c, f) || !check_overlap(a, c, f) || !check_dir_name(a, c, f))
         return NULL;
     struct meta_stream *s = meta_stream_load(a, c, now, NULL);
     if (s == NULL)

@@ -182,7 +182,10 @@ static void walk_dir(struct walk *w, const char *dir, unsigned depth)
                        : root_path(w->root, path, "%s", dir) ? files_list_dir(w->root->disk, path, &list)
                                                              : STORE_NOT_FOUND;
     bool has_part = depth == 1 && files_trouble(rc);
-    if (w->rc == STORE_OK && (depth == 0 || files_trouble(rc)))
+    /* Another user's directory in an account's, such as the lost+found of its disk, has none of the server's
+     * files. */
+    if (w->rc == STORE_OK &&
+        (depth == 0 || (files_trouble(rc) && (depth == 1 || files_errno(rc) != -EACCES))))
         w->rc = rc;
     for (size_t i = 0; rc == STORE_OK && depth > 0 && i < list.count; i++)
         has_part = has_part || (list.is_dir[i] && is_part(slice_str(list.names[i])));

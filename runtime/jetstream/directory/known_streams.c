@@ -99,6 +99,17 @@ static bool list(const struct store_root *r, const char *dir, struct files_list 
     return rc == STORE_OK;
 }
 
+/* Editors and file managers leave NAME.bak, ._NAME or NAME~ beside an entry. No stream has a dot in its name.
+ */
+static bool is_stray_copy(const struct files_list *all, slice name)
+{
+    for (size_t i = 0; name.len > 0 && name.ptr[name.len - 1] == '~' && i < all->count; i++) {
+        if (slice_eq_str(slice_first(name, name.len - 1), all->names[i]))
+            return true;
+    }
+    return memchr(slice_ptr(name), '.', name.len) != NULL;
+}
+
 static void find_in_account(const struct store_root *r, slice dir, struct byte_buf *missing, struct log *log)
 {
     char path[DISK_PATH_MAX], room[JS_NAME_MAX];
@@ -110,7 +121,7 @@ static void find_in_account(const struct store_root *r, slice dir, struct byte_b
     bool listed = path_of(r, account, SLICE_EMPTY, path) && list(r, path, &streams, log);
     for (size_t i = 0; listed && i < streams.count; i++) {
         const struct asset_name name = {.account = account, .stream = slice_str(streams.names[i])};
-        if (root_asset_path(r, &name, path) && root_lacks(r, path)) {
+        if (!is_stray_copy(&streams, name.stream) && root_asset_path(r, &name, path) && root_lacks(r, path)) {
             buf_uv(missing, name.account.len);
             buf_slice(missing, name.account);
             buf_uv(missing, name.stream.len);
@@ -125,8 +136,10 @@ void known_streams_find_missing(const struct store_root *r, struct byte_buf *mis
     char top[DISK_PATH_MAX];
     struct files_list accounts = {0};
     bool listed = root_path(r, top, KNOWN_STREAMS_DIR) && list(r, top, &accounts, log);
-    for (size_t i = 0; listed && i < accounts.count; i++)
-        find_in_account(r, slice_str(accounts.names[i]), missing, log);
+    for (size_t i = 0; listed && i < accounts.count; i++) {
+        if (accounts.is_dir[i])
+            find_in_account(r, slice_str(accounts.names[i]), missing, log);
+    }
     files_free_list(&accounts);
     if (missing->failed) {
         log_failure(log, top, STORE_NO_MEMORY);

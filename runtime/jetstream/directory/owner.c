@@ -560,6 +560,12 @@ static enum store_rc list_for_adoption(const struct store_root *r, bool joins)
     return rc == STORE_NOT_FOUND ? STORE_OK : rc;
 }
 
+/* A server without a server_name goes by its ID, which is new at each start. */
+static bool is_server_id(slice name)
+{
+    return name.len == 56 && name.ptr[0] == 'N';
+}
+
 enum store_rc owner_claim(const struct store_root *r, const struct owner_survey *v,
                           const struct store_owner *server, int64_t now)
 {
@@ -568,6 +574,9 @@ enum store_rc owner_claim(const struct store_root *r, const struct owner_survey 
     enum store_rc rc = STORE_OK;
     if (!server->member && v->bound > 0)
         return STORE_OK; /* The store may yet return to its cluster, so it gets no record. */
+    /* A start as root would otherwise leave a record that the service cannot read. */
+    if (!server->member && !v->owner.member && is_server_id(server->server) && is_server_id(v->owner.server))
+        next.server = v->owner.server;
     if (server->member && slice_eq(v->owner.server, server->server))
         next.former_server = v->owner.former_server;
     if (server->member)

@@ -60,6 +60,12 @@ bool root_lacks(const struct store_root *r, const char *path)
     return rc == -ENOENT || rc == -ENOTDIR;
 }
 
+bool root_ignores_case(const struct store_root *r)
+{
+    char path[DISK_PATH_MAX];
+    return root_path(r, path, ".SNAP-STAGING") && root_has(r, path);
+}
+
 void root_clean_staging(const struct store_root *r)
 {
     char dir[DISK_PATH_MAX], path[DISK_PATH_MAX];
@@ -67,8 +73,8 @@ void root_clean_staging(const struct store_root *r)
     bool listed = root_path(r, dir, ROOT_STAGING) && files_list_dir(r->disk, dir, &list) == STORE_OK;
     for (size_t i = 0; listed && i < list.count; i++) {
         if (slice_starts(slice_str(list.names[i]), SLICE_LIT(ROOT_OWN_PREFIX)) ||
-            strcmp(list.names[i], KNOWN_STREAMS_NAME) == 0 || run_mark_is_named(list.names[i]) ||
-            !files_path(path, dir, list.names[i]))
+            strcmp(list.names[i], ROOT_HELD_EDITS) == 0 || strcmp(list.names[i], KNOWN_STREAMS_NAME) == 0 ||
+            run_mark_is_named(list.names[i]) || !files_path(path, dir, list.names[i]))
             continue;
         if (list.is_dir[i]) /* The next start tries again after a failure. */
             (void)files_remove_tree(r->disk, path);

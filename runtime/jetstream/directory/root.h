@@ -19,6 +19,8 @@ struct storage;
  * which it deletes at each start. Files in it whose names begin with ROOT_OWN_PREFIX are midge's records. */
 #define ROOT_STAGING    ".snap-staging"
 #define ROOT_OWN_PREFIX "midge."
+/* storage_options.holds. It lacks that prefix, so a server that would not repeat its edits deletes it. */
+#define ROOT_HELD_EDITS "held-edits"
 
 /* The caller owns everything that the struct points to. */
 struct store_root {
@@ -48,6 +50,8 @@ bool root_asset_path(const struct store_root *, const struct asset_name *, char 
 bool root_has(const struct store_root *, const char *path);
 bool root_lacks(const struct store_root *, const char *path);
 
+/* Returns whether the file system takes names that differ in case for the same. ROOT_STAGING must exist. */
+bool root_ignores_case(const struct store_root *);
 /* Deletes all in ROOT_STAGING but midge's records. */
 void root_clean_staging(const struct store_root *);
 

@@ -41,7 +41,8 @@ static enum store_rc read_mark(const struct store_root *r, const char *name, boo
     buf_free(&file);
     if (rows != NULL && rows->failed)
         return STORE_NO_MEMORY;
-    return files_trouble(rc) && files_errno(rc) != -ENOTDIR ? rc : STORE_OK;
+    /* A run as root leaves marks that the service cannot read. They are only hints, and it replaces them. */
+    return files_trouble(rc) && files_errno(rc) != -ENOTDIR && files_errno(rc) != -EACCES ? rc : STORE_OK;
 }
 
 /* Returns 0 if it is unknown. The upper half has the device's number, which can change at a boot. */

@@ -239,6 +239,7 @@ void store_run_options(struct store_run *s, struct storage_options *o)
     o->dir = s->root->dir;
     o->dry_run = s->is_dry;
     o->witness = OWNER_FILE;
+    o->holds = ROOT_STAGING "/" ROOT_HELD_EDITS;
     o->set_aside = set_journal_aside;
     o->keep_directory = keep_put_back;
     o->set_aside_ctx = s;

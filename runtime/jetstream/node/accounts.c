@@ -8,6 +8,7 @@
 #include "jetstream/node/control/removal.h"
 #include "jetstream/node/recovery/recovery.h"
 #include "jetstream/node/requests/requests.h"
+#include "base/letter_case.h"
 
 #include <midge/subject.h>
 
@@ -236,6 +237,37 @@ static bool record_directory(const struct js_account *a)
     return rc != STORE_NO_MEMORY;
 }
 
+/* Returns true, after logging it, if the file system ignores case and another account has the directory: that
+ * one runs JetStream, or the directory is spelled as its name. */
+static bool would_share_directory(const struct js_account *a)
+{
+    const struct js_node *n = a->node;
+    const slice name = a->account->name;
+    struct files_list dirs = {0};
+    slice owner = SLICE_EMPTY;
+    if (!root_ignores_case(&n->root))
+        return false;
+    for (const struct js_account *b = n->accounts; b != NULL; b = b->next) {
+        if (b->state != JS_ACCOUNT_OFF && text_equal_lower(b->account->name, name))
+            owner = b->account->name;
+    }
+    (void)files_list_dir(n->root.disk, n->dir, &dirs); /* Loading the account reports a failure. */
+    for (size_t i = 0; i < dirs.count; i++) {
+        const slice dir = slice_str(dirs.names[i]);
+        if (!slice_eq(dir, name) && text_equal_lower(dir, name) &&
+            accounts_find(accounts_now(n->options.accounts), dir) != NULL)
+            owner = dir;
+    }
+    if (owner.len > 0)
+        log_err(n->options.log,
+                "JetStream stays off for account \"%.*s\", because the file system ignores case and account "
+                "\"%.*s\" has "
+                "its directory",
+                LOG_SLICE(name), LOG_SLICE(owner));
+    files_free_list(&dirs);
+    return owner.len > 0;
+}
+
 /* `account` is NULL if it has left the configuration. Loading and closing end in apply_config. */
 static bool follow(struct js_account *a, struct account *account, const struct account_jetstream *js)
 {
@@ -261,6 +293,8 @@ static bool follow(struct js_account *a, struct account *account, const struct a
         return false;
     if (!wanted) /* The system account has the files of the Raft groups. */
         return !clustered || !atomic_load(&account->system) || record_directory(a);
+    if (a->state == JS_ACCOUNT_OFF && would_share_directory(a))
+        return true;
     if (!set_limits(a, js))
         return false;
     if (a->state == JS_ACCOUNT_ON)

@@ -19,6 +19,7 @@
 #include "jetstream/node/requests/requests.h"
 #include "jetstream/raft_groups/balance.h"
 #include "tier/tier.h"
+#include "base/refusal.h"
 
 #include <midge/subject.h>
 
@@ -139,9 +140,16 @@ static bool make_engines(struct js_node *n)
                                     .max_memory = o->max_memory,
                                     .max_storage = o->max_storage,
                                     .clustered = o->clustering.on,
+                                    .ignores_case = root_ignores_case(&n->root),
                                     .has_interest = api_interest,
                                     .all_mapped = api_all_mapped,
                                     .ctx = n};
+    if (mo.ignores_case)
+        log_wrn(o->log,
+                "The file system of \"%s\" ignores case. JetStream refuses an account, stream or consumer "
+                "whose name "
+                "differs from another only in case",
+                n->dir);
     n->meta = js_meta_new(&mo);
     if (n->meta == NULL)
         return false;
@@ -269,6 +277,7 @@ struct js_node *js_node_new(const struct js_node_options *o, char err[JS_NODE_ER
               make_engines(n) && js_clustered_open(n);
     owner_survey_free(&found);
     if (!ok) {
+        refusal_explain(err, JS_NODE_ERROR_MAX);
         js_node_free(n);
         return NULL;
     }

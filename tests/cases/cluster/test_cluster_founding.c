@@ -373,6 +373,20 @@ static bool has_directory(unsigned server, const char *path)
     return disk_stat(sim_disk_base(sim_server_disk(rig.servers[server])), path, &st) == 0;
 }
 
+static int note_staging(void *found, const char *name, bool is_dir)
+{
+    *(bool *)found |= is_dir && slice_starts(slice_str(name), SLICE_LIT(".snap-"));
+    return 0;
+}
+
+static bool is_unpacking(unsigned server)
+{
+    bool found = false;
+    (void)disk_list(sim_disk_base(sim_server_disk(rig.servers[server])), "/data/jetstream/A/streams",
+                    note_staging, &found);
+    return found;
+}
+
 /* The receiver fills the other replicas, and dies before its consumers have reached the meta leader. Returns
  * false if the meta leader has a replica. */
 static bool lose_receiver_at_the_end(uint64_t seed, const char *consumer)
@@ -386,7 +400,7 @@ static bool lose_receiver_at_the_end(uint64_t seed, const char *consumer)
     unsigned meta = meta_leader(0), receiver = 0;
     const struct upload u = begin_restore(meta, INTEREST);
     send_chunk(&u);
-    while (receiver < SERVERS - 1 && !has_directory(receiver, "/data/jetstream/A/__snapshots__"))
+    while (receiver < SERVERS - 1 && !is_unpacking(receiver))
         receiver++;
     bool applies = receiver != meta && !has_directory(meta, RIG_STREAM_DIR);
     if (applies) {

@@ -7,6 +7,7 @@
 #include "jetstream/directory/reseal.h"
 #include "jetstream/node/consumers/consumer_replica.h"
 #include "jetstream/node/control/control.h"
+#include "store/storage_hold.h"
 
 static void log_set_aside(const struct js_node *n, const struct js_removal *r, const char *id)
 {
@@ -52,7 +53,12 @@ static enum store_rc keep(struct js_node *n, const struct js_removal *r, const c
 static enum store_rc delete_account(struct js_node *n, slice account)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
-    enum store_rc rc = js_set_aside_purge(n, account);
+    char path[DISK_PATH_MAX];
+    enum store_rc rc = root_asset_path(&n->root, &(struct asset_name){.account = account}, path)
+                           ? files_rc(storage_hold_error(n->root.storage, path))
+                           : STORE_OK;
+    if (rc == STORE_OK)
+        rc = js_set_aside_purge(n, account);
     return rc == STORE_OK ? account_dir_remove(&n->root, account) : rc;
 }
 

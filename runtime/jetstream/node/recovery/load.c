@@ -7,6 +7,8 @@
 #include "jetstream/node/control/removal.h"
 #include "jetstream/node/recovery/recovery.h"
 #include "jetstream/stream/policy.h"
+#include "store/storage_edit.h"
+#include "store/storage_hold.h"
 
 #include <midge/duration.h>
 
@@ -399,13 +401,17 @@ static bool stream_dir(const struct js_account *a, const char *stream, char dir[
     return root_path(&a->node->root, dir, "%.*s/streams/%s", LOG_SLICE(a->account->name), stream);
 }
 
-/* A creation makes the stream's directory before its journal entry, so a crash can leave an empty one. */
+/* A creation makes the stream's directory before its journal entry, so a crash can leave an empty one. A
+ * delete leaves a mount point. */
 static void remove_if_empty(struct js_account *a, const char *name, const char *dir)
 {
-    if (disk_rmdir(a->node->options.env->disk, dir) != 0)
-        return;
-    log_wrn(a->node->options.log, "  Removed the empty stream directory \"%s\"", dir);
-    js_load_mark_recovered(a, slice_str(name));
+    struct disk *disk = a->node->options.env->disk;
+    int rc = storage_hold_error(a->node->root.storage, dir);
+    rc = rc == 0 ? disk_rmdir(disk, dir) : rc;
+    if (rc == 0)
+        log_wrn(a->node->options.log, "  Removed the empty stream directory \"%s\"", dir);
+    if (rc == 0 || (rc == -EBUSY && storage_is_emptied(disk, dir)))
+        js_load_mark_recovered(a, slice_str(name));
 }
 
 /* A stream that cannot be read stays unrecovered. */
@@ -557,7 +563,8 @@ static void run_load(struct net_task *task, struct net_loop *loop)
     done(a);
 }
 
-/* Deletes the files of restores that a stop has interrupted, also those of the Go server. */
+/* Deletes the files of restores that a stop has interrupted, also those of the Go server and of earlier
+ * releases. Those of this release are hidden among the streams. */
 static void remove_leftovers(const struct js_account *a)
 {
     char dir[DISK_PATH_MAX];
@@ -565,6 +572,19 @@ static void remove_leftovers(const struct js_account *a)
     root_clean_staging(&n->root);
     if (root_path(&n->root, dir, "%.*s/__snapshots__", LOG_SLICE(a->account->name)))
         files_remove_tree(n->options.env->disk, dir);
+}
+
+/* A stream that the journal could not create has no directory to list. */
+static void mark_held(struct js_account *a)
+{
+    char dir[DISK_PATH_MAX];
+    const struct storage_hold *h;
+    for (size_t i = 0; (h = storage_hold_at(a->node->root.storage, i)) != NULL; i++) {
+        const char *name = strrchr((const char *)h->dir.ptr, '/') + 1;
+        if (!h->is_deleted && stream_dir(a, name, dir) && storage_hold_of(a->node->root.storage, dir) == h &&
+            find_unrecovered(a, slice_str(name)) == NULL)
+            mark_unrecovered(a, name);
+    }
 }
 
 bool js_load_begin(struct js_account *a, void (*done)(struct js_account *))
@@ -590,6 +610,7 @@ bool js_load_begin(struct js_account *a, void (*done)(struct js_account *))
         if (l->streams.is_dir[i] && l->streams.names[i][0] != '.')
             mark_unrecovered(a, l->streams.names[i]);
     }
+    mark_held(a);
     if (n->has_clients) /* A reload or a login waits for this task and the tasks that it posts. */
         run_load(&l->post, n->api_loop);
     else

@@ -10,6 +10,7 @@
 #include "store/meta_file.h"
 #include "tier/intake.h"
 #include "tier/tier.h"
+#include "store/storage_hold.h"
 
 #include <limits.h>
 
@@ -157,6 +158,8 @@ static void work(void *ctx)
 {
     struct js_restore *r = ctx;
     struct unpacker *s = &r->unpacker;
+    if (s->rc == STORE_OK && s->storage == NULL)
+        s->rc = files_rc(storage_hold_error(r->node->root.storage, s->place));
     if (s->rc == STORE_OK && s->storage == NULL && s->assigned)
         s->rc = stream_marks_sync(r->node->stream_marks);
     if (s->rc == STORE_OK && s->storage == NULL)
@@ -496,6 +499,8 @@ static bool read_chunk(struct internal_sub *box, const struct internal_msg *l)
 
 /* ---- the beginning ---- */
 
+/* The stream is built in a hidden directory beside its place, because a rename cannot leave the file system.
+ */
 static bool name_places(struct js_restore *r)
 {
     struct unpacker *s = &r->unpacker;
@@ -503,7 +508,7 @@ static bool name_places(struct js_restore *r)
     const char *dir = r->node->dir;
     slice name = r->account->account->name;
     if ((size_t)snprintf(account, sizeof account, "%s/%.*s", dir, LOG_SLICE(name)) >= sizeof account ||
-        (size_t)snprintf(s->root, sizeof s->root, "%s/__snapshots__/snap-%.*s", account, JS_ID_LEN, r->id) >=
+        (size_t)snprintf(s->root, sizeof s->root, "%s/streams/.snap-%.*s", account, JS_ID_LEN, r->id) >=
             sizeof s->root ||
         !files_path(s->staging, s->root, "stream"))
         return false;
