@@ -3,6 +3,7 @@
 #include "simulations/cluster/cluster_sim.h"
 #include "simulations/copy/copy_sim.h"
 #include "simulations/fabric/fabric_sim.h"
+#include "simulations/frozen/frozen_sim.h"
 #include "simulations/group/group_sim.h"
 #include "simulations/guard/guard_sim.h"
 #include "simulations/keys/keys_sim.h"
@@ -49,6 +50,7 @@ static const struct {
     {"mqtt-slow", mqtt_slow_sim},
     {"copy", copy_sim},
     {"outage", outage_sim},
+    {"frozen", frozen_sim},
     {"api-target", api_target_sim},
     {"failed-disk", failed_disk_sim},
 };
