@@ -68,6 +68,13 @@ groups:
           summary: "Server {{ $labels.instance }} cannot reach a hub."
           description: "Check the hub, the network, and the remote's URL and credentials. The log has the error of the connection."
 
+      - alert: MidgeLeafDropsReplication
+        expr: max by (job, instance, subject) (gnatsd_problem_item{problem="leaf_drops_replication"}) > 0
+        labels: {severity: critical, problem: leaf_drops_replication}
+        annotations:
+          summary: "Server {{ $labels.instance }} cannot replicate over a leaf connection."
+          description: "Raise `max_payload` on the peer, or upgrade it."
+
       - alert: MidgeGatewayUnreachable
         expr: max by (job, instance, subject) (gnatsd_problem_item{problem="gateway_unreachable"}) > 0
         for: 1m
@@ -255,7 +262,7 @@ groups:
         labels: {severity: critical, problem: stream_failed}
         annotations:
           summary: "Streams ({{ $value }}) have failed."
-          description: "Check the disk; `midge store verify` examines the files. In a cluster, stop a server whose disk has failed, and replace its volume."
+          description: "Read the cause in the log: the disk, the owner of a file, or an entry of the Raft log. `midge store verify` examines the files. In a cluster, stop a server whose disk has failed, and replace its volume."
 
       - alert: MidgeStreamNotReady
         expr: max by (job, cluster) (gnatsd_problems{problem="stream_not_ready"}) > 0

@@ -122,6 +122,18 @@ const struct problem_row problem_table[PROBLEMS] = {
             .alert = "MidgeHubUnreachable",
             .alert_minutes = 1,
         },
+    [PROBLEM_LEAF_DROPS_REPLICATION] =
+        {
+            .name = "leaf_drops_replication",
+            .severity = PROBLEM_ERROR,
+            .scope = PROBLEM_OF_SERVER,
+            .lasts = 120,
+            .one = "cannot replicate over a leaf connection",
+            .condition = "A Raft snapshot or entry was larger than the peer of a leaf connection takes, so a "
+                         "replica there cannot catch up.",
+            .advice = "Raise `max_payload` on the peer, or upgrade it.",
+            .alert = "MidgeLeafDropsReplication",
+        },
     [PROBLEM_GATEWAY_UNREACHABLE] =
         {
             .name = "gateway_unreachable",
@@ -441,8 +453,9 @@ const struct problem_row problem_table[PROBLEMS] = {
             .one = "has failed",
             .several = "have failed",
             .condition = "The stream could not be recovered, cannot write, or has files that cannot be read.",
-            .advice = "Check the disk; `midge store verify` examines the files. In a cluster, stop a server "
-                      "whose disk has failed, and replace its volume.",
+            .advice = "Read the cause in the log: the disk, the owner of a file, or an entry of the Raft "
+                      "log. `midge store verify` examines the files. In a cluster, stop a server whose disk "
+                      "has failed, and replace its volume.",
             .alert = "MidgeStreamFailed",
             .alert_minutes = 1,
         },

@@ -142,7 +142,9 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
         return send_parts(d, from, a, to, m, part_size(f, m));
     if (is_mqtt_delivery(m) && !(allowed && leaf_peer_takes_size(f, m)))
         return skip_delivery(d, from, a, to, m);
-    return allowed && send_frame(d, from, a, to, m);
+    struct leaf_error room;
+    struct message *error = allowed ? leaf_error_for_reply(f, m, &room) : NULL;
+    return allowed && send_frame(d, from, a, to, error != NULL ? error : m);
 }
 
 static bool accepts(struct delivery *d, const struct delivery_peer *to, slice subject, slice queue)

@@ -15,9 +15,27 @@
  * headers may exceed the server's limit. */
 #define HEADER_ALLOWANCE 8192
 
-static int32_t own_limit(const struct leaf *f)
+/* The system account carries Raft snapshots and entries, which no client has published and which cannot be
+ * split. The limit is above RAFT_APPEND_MAX. */
+#define SYSTEM_LIMIT (256 << 20)
+
+static int32_t server_limit(const struct leaf *f)
 {
     return link_settings_of(f->link.params)->max_payload;
+}
+
+static bool has_system_account(const struct leaf *f)
+{
+    return f->principal.account != NULL && atomic_load(&f->principal.account->system);
+}
+
+/* Returns what this server takes on the connection. Only a midge peer can learn of a higher limit than
+ * INFO's. */
+static int32_t own_limit(const struct leaf *f)
+{
+    const int32_t limit = server_limit(f);
+    const bool is_system = f->link.header_allowance > 0 && has_system_account(f);
+    return is_system && limit > 0 && limit < SYSTEM_LIMIT ? SYSTEM_LIMIT : limit;
 }
 
 static bool is_within(const struct leaf *f, size_t size, size_t hdr_size, int32_t limit)
@@ -98,19 +116,44 @@ void leaf_on_payload_note(struct link *l, slice verb, slice words)
 int32_t leaf_peer_max_payload(const struct leaf *f)
 {
     int32_t known = atomic_load_explicit(&f->peer_max_payload, memory_order_relaxed);
-    return known != 0 ? known : own_limit(f);
+    return known != 0 ? known : server_limit(f);
 }
 
 bool leaf_peer_takes_size(const struct leaf *f, const struct message *m)
 {
-    int32_t limit = leaf_peer_max_payload(f);
     size_t size = m->hdr.len + m->data.len;
+    int32_t limit = leaf_peer_max_payload(f);
     if (is_within(f, size, m->hdr.len, limit))
         return true;
     log_limited_key(f->link.params->log, LOG_WRN, SLICE_LIT("leaf payload"),
                     "Leafnode connection drops a message of %zu bytes: the peer's max_payload is %d", size,
                     (int)limit);
+    if (has_system_account(f) &&
+        (slice_starts(m->subject, SLICE_LIT("$NRG.")) || slice_starts(m->subject, SLICE_LIT("$JSC."))))
+        leaf_note_dropped_replication(f, size, limit);
     return false;
+}
+
+/* The server writes `type` as the first member of every reply. */
+struct message *leaf_error_for_reply(const struct leaf *f, const struct message *m, struct leaf_error *room)
+{
+    const slice head = SLICE_LIT("{\"type\":\"io.nats.jetstream.api.v1.");
+    if (m->reply.len > 0 || !slice_starts(m->data, head))
+        return NULL;
+    const slice rest = slice_first(slice_from(m->data, head.len), 64);
+    const uint8_t *quote = memchr(rest.ptr, '"', rest.len);
+    if (quote == NULL || is_within(f, m->hdr.len + m->data.len, m->hdr.len, leaf_peer_max_payload(f)))
+        return NULL;
+    (void)leaf_peer_takes_size(f, m); /* It logs the drop. */
+    snprintf(room->text, sizeof room->text,
+             "%.*s\",\"error\":{\"code\":400,\"err_code\":10054,\"description\":\"the reply has %zu bytes, "
+             "and the "
+             "max_payload of a leaf node connection is %d\"}}",
+             (int)(quote - m->data.ptr), (const char *)m->data.ptr, m->data.len,
+             (int)leaf_peer_max_payload(f));
+    room->message = (struct message){.subject = m->subject, .data = slice_str(room->text)};
+    message_sizes(&room->message, &room->sizes);
+    return &room->message;
 }
 
 bool leaf_size_fits(const struct leaf *f, size_t size, size_t hdr_size)

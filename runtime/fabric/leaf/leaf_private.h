@@ -182,6 +182,10 @@ struct leaf_nodes {
     pthread_mutex_t alias_lock;
     struct leaf_alias *aliases; /* under the lock */
     atomic_bool has_aliases;
+    struct {
+        _Atomic uint64_t count, size;
+        _Atomic int32_t limit;
+    } dropped; /* see leaf_note_dropped_replication; the size and the limit are those of the last */
 };
 
 /* ---- leaf.c ---- */
@@ -463,6 +467,16 @@ void leaf_on_payload_note(struct link *l, slice verb, slice words);
 int32_t leaf_peer_max_payload(const struct leaf *f);
 /* Return whether a message may be sent, or whether a received one may be published. They log a refusal. */
 bool leaf_peer_takes_size(const struct leaf *f, const struct message *m);
+/* [any] If the message is a reply of the JetStream API that the peer cannot take, returns an error reply for
+ * the same subject, which lies in `room`. Otherwise returns NULL. */
+struct leaf_error {
+    struct message message;
+    struct message_sizes sizes;
+    char text[288];
+};
+struct message *leaf_error_for_reply(const struct leaf *f, const struct message *m, struct leaf_error *room);
+/* [any] Records for leaf_find_problems that a message of Raft or of a catch-up was too large for the peer. */
+void leaf_note_dropped_replication(const struct leaf *f, size_t size, int32_t limit);
 bool leaf_takes_size(const struct leaf *f, size_t size, size_t hdr_size);
 /* Returns whether leaf_takes_size would pass the message. */
 bool leaf_size_fits(const struct leaf *f, size_t size, size_t hdr_size);

@@ -85,7 +85,7 @@ static struct mqtt_feed **list_of(const struct mqtt_feed *f)
 
 static size_t bytes_in_record(const struct mqtt_feed *f)
 {
-    return FEED_BYTES + (f->filter == NULL ? 0 : f->filter->link.key.len);
+    return FEED_BYTES + (f->filter == NULL ? 0 : mqtt_filter_key_bytes(f->filter->link.key));
 }
 
 struct mqtt_feed *mqtt_feed_new(struct mqtt_session *s, enum mqtt_feed_kind kind, struct mqtt_filter *filter,

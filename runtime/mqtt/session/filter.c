@@ -88,7 +88,7 @@ struct mqtt_filter *mqtt_filter_add(struct mqtt_session *s, slice key)
     f->subject = slice_make(f->bytes, key.len);
     table_put(&s->filters, &f->link, f->subject);
     f->group = mqtt_take_group(&f->subject);
-    s->filter_bytes += key.len + FILTER_BYTES;
+    s->filter_bytes += mqtt_filter_key_bytes(key) + FILTER_BYTES;
     s->reading.outdated = true;
     mqtt_match_add(s, f);
     return f;
@@ -100,7 +100,7 @@ static void free_filter(struct mqtt_session *s, struct mqtt_filter *f, void (*en
         if (f->feeds[i] != NULL)
             end(f->feeds[i]);
     }
-    s->filter_bytes -= f->link.key.len + FILTER_BYTES;
+    s->filter_bytes -= mqtt_filter_key_bytes(f->link.key) + FILTER_BYTES;
     s->reading.outdated = true;
     mqtt_match_remove(s, f);
     free(f->retained_from);
@@ -325,4 +325,12 @@ void mqtt_filters_resume(struct mqtt_session *s)
             mqtt_filter_authorize(s, f);
     }
     mqtt_each_feed(s, mqtt_feed_sync);
+}
+
+size_t mqtt_filter_key_bytes(slice key)
+{
+    struct codec_out counter = codec_out_on(NULL, 0);
+    struct codec_json_writer w = codec_json_writer_on(&counter);
+    codec_json_string(&w, key);
+    return counter.len - 2; /* its quotes */
 }

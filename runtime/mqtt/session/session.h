@@ -165,6 +165,8 @@ static inline bool mqtt_filter_is_stored(const struct mqtt_filter *f)
     return f->qos > 0 || f->lowered;
 }
 
+/* Returns the bytes of a filter's key in the session's record, which is JSON. */
+size_t mqtt_filter_key_bytes(slice key);
 /* Returns how many subjects the filter needs in a queue: none, its own, or also that of its parent. */
 static inline size_t mqtt_filter_parts(const struct mqtt_filter *f)
 {

@@ -336,13 +336,16 @@ static void save_filters(struct mqtt_session *s)
 /* Between servers the record travels as one message, so its size is a limit too. */
 static bool has_room(struct mqtt_session *s, const struct item *item, bool is_new)
 {
-    uint32_t max_filters = mqtt_settings_now(s->account->host).max_filters;
+    const struct mqtt_settings settings = mqtt_settings_now(s->account->host);
+    uint32_t max_filters = settings.max_filters;
     int64_t configured = client_settings(s->client->host)->max_payload;
     size_t max_payload = configured > 0 ? (size_t)configured : 0;
     size_t least = s->account->host->alone ? 8 * RECORD_MAX : RECORD_MAX;
+    if (settings.hubs > 0 && max_payload > 0) /* Unlike a route, a leaf connection enforces max_payload. */
+        least = 0;
     size_t max_bytes = (max_payload > least ? max_payload : least) / 3 * 2;
     if ((!is_new || s->filters.count < max_filters) &&
-        s->filter_bytes + 3 * item->key.len + FILTER_COST <= max_bytes)
+        s->filter_bytes + 3 * mqtt_filter_key_bytes(item->key) + FILTER_COST <= max_bytes)
         return true;
     log_limited_key(s->client->host->log, LOG_ERR, slice_str(s->hash),
                     "%s - Subscription refused: the session has %zu filters, the most that %s allows",

@@ -661,6 +661,7 @@ static const struct {
     [PROBLEM_JETSTREAM_STALLED] = {.run = a_disk_hangs},
     [PROBLEM_MEMBER_UNFIT] = {.run = a_clock_is_wrong},
     [PROBLEM_HUB_UNREACHABLE] = {.run = links_are_down},
+    [PROBLEM_LEAF_DROPS_REPLICATION] = {.file = "tests/cases/fabric/test_leaf_sizes.c"},
     [PROBLEM_GATEWAY_UNREACHABLE] = {.run = links_are_down},
     [PROBLEM_PUBLISHES_REFUSED] = {.run = limits_are_reached},
     [PROBLEM_STORAGE_NEAR_LIMIT] = {.run = limits_are_reached},

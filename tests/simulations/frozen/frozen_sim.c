@@ -243,7 +243,8 @@ static void lead_with_first_server(struct frozen *f, unsigned n)
 {
     bool leads = f->streams[n].fate != PRESENT || f->streams[n].replicas == 1;
     for (unsigned tries = 0; !leads && tries < 30; tries++) {
-        json_free(request(f, text_of("$JS.API.STREAM.LEADER.STEPDOWN.T%u", n), "{\"placement\":{\"preferred\":\"s1\"}}"));
+        json_free(request(f, text_of("$JS.API.STREAM.LEADER.STEPDOWN.T%u", n),
+                          "{\"placement\":{\"preferred\":\"s1\"}}"));
         rig_run(&f->rig, 2 * RIG_SECOND);
         struct json *info = request(f, text_of("$JS.API.STREAM.INFO.T%u", n), "");
         leads = json_is_at(info, "cluster.leader", "s1");
