@@ -197,6 +197,12 @@ static const char *inconsistency(const struct js_snapshot *s)
                : NULL;
 }
 
+/* A large consumer takes seconds to encode, so the time of the turn's start can be long past. */
+static void restart_ack_wait(struct js_snapshot *s)
+{
+    s->heard = env_mono_ns(s->stream->shard->loop->env);
+}
+
 /* Encodes the next step of the backup. Returns false if it has to wait or has failed. */
 static bool write_more(struct js_snapshot *s)
 {
@@ -207,6 +213,7 @@ static bool write_more(struct js_snapshot *s)
     }
     backup_set_store(s->backup, stream_store(s->stream->engine));
     enum store_rc rc = backup_next(s->backup, &s->bytes, &s->whole);
+    restart_ack_wait(s);
     /* The check comes before the end mark is sent, so a failed backup cannot be restored. */
     const char *why = rc == STORE_TOO_MANY    ? "the stream changes faster than its backup is read"
                       : rc == STORE_TOO_LARGE ? backup_why(s->backup)
@@ -236,7 +243,7 @@ static void send_chunk(struct js_snapshot *s)
                      s->id, s->chunk, s->index);
     publish(s, slice_make(reply, (size_t)n), SLICE_EMPTY, slice_make(s->bytes.ptr + s->sent, s->chunk));
     s->sent += s->chunk;
-    s->heard = s->stream->shard->loop->now;
+    restart_ack_wait(s);
 }
 
 /* All chunks that may leave, and at most one step of the backup more. */
