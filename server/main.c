@@ -336,7 +336,9 @@ static int serve(struct program *p, struct options *o)
     limit_memory(p);
     p->main_thread = pthread_self();
     const unsigned loops = loop_count_of_program(p->log);
-    env_uv_on_idle(p->env, allocator_thread_idle);
+    enum { FEW_LOOPS = 4 }; /* Their caches are too small to be worth flushing and filling again. */
+    if (loops > FEW_LOOPS)
+        env_uv_on_idle(p->env, allocator_thread_idle);
     struct server_config config = {
         .env = p->env,
         .log = p->log,
