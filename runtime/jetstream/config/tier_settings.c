@@ -6,13 +6,13 @@
 
 #define PREFIX           "midge.tier."
 #define DEFAULT_INTERVAL INT64_C(300000000000)
-#define DURATION_MIN     INT64_C(100000000)
-#define DURATION_MAX     (INT64_C(3600000000000) * 24 * 365 * 50)
+#define DURATION_LEAST   INT64_C(100000000)
+#define DURATION_MOST    (INT64_C(3600000000000) * 24 * 365 * 50)
 
 static bool read_duration(slice text, int64_t *ns)
 {
-    return codec_duration_read(text, ns, NULL) == CODEC_DURATION_OK && *ns >= DURATION_MIN &&
-           *ns <= DURATION_MAX;
+    return codec_duration_read(text, ns, NULL) == CODEC_DURATION_OK && *ns >= DURATION_LEAST &&
+           *ns <= DURATION_MOST;
 }
 
 /* Takes ACCOUNT/STREAM/ off a text that begins with a whole prefix, and returns the rest. */

@@ -2,7 +2,6 @@
 
 #include "store/format/bytes.h"
 
-#include <assert.h>
 #include <highwayhash/c_bindings.h>
 #include <sodium.h>
 #include <stdio.h>
@@ -18,16 +17,13 @@ static struct hash_key key_of_digest(const uint8_t digest[crypto_hash_sha256_BYT
 /* Returns the SHA-256 of the joined parts. libsodium computes it, because OpenSSL allocates and can fail. */
 static struct hash_key key_of_parts(slice a, slice b, slice c)
 {
-    uint8_t joined[HASH_NAME_MAX], digest[crypto_hash_sha256_BYTES];
+    uint8_t digest[crypto_hash_sha256_BYTES];
     const slice parts[3] = {a, b, c};
-    size_t len = 0;
-    for (size_t i = 0; i < 3; i++) {
-        assert(parts[i].len <= sizeof joined - len);
-        if (parts[i].len > 0)
-            memcpy(joined + len, parts[i].ptr, parts[i].len);
-        len += parts[i].len;
-    }
-    crypto_hash_sha256(digest, joined, len);
+    crypto_hash_sha256_state state;
+    crypto_hash_sha256_init(&state);
+    for (size_t i = 0; i < 3; i++)
+        crypto_hash_sha256_update(&state, slice_ptr(parts[i]), parts[i].len);
+    crypto_hash_sha256_final(&state, digest);
     return key_of_digest(digest);
 }
 

@@ -68,6 +68,10 @@ static void test_keys_and_names(void)
     assert_key(keys, "ORDERS-1", hash_key_block(SLICE_LIT("ORDERS"), 1));
     assert_key(keys, "WORK/explicit", hash_key_consumer(SLICE_LIT("WORK"), SLICE_LIT("explicit")));
     assert_key(keys, "_meta_", hash_key_of(SLICE_LIT("_meta_")));
+    static uint8_t long_name[5000]; /* A key of a stream's metadata can have any length. */
+    const struct hash_key whole = hash_key_of(slice_make(long_name, sizeof long_name));
+    const struct hash_key shorter = hash_key_of(slice_make(long_name, sizeof long_name - 1));
+    CU_ASSERT_NOT_EQUAL(memcmp(&whole, &shorter, sizeof whole), 0);
     for (struct json *m = json_get(v, "getHash_8")->first; m != NULL; m = m->next) {
         char name[8];
         hash_name8(slice_str(m->key), name);
