@@ -11,6 +11,7 @@
 #include "delivery/client_info.h"
 #include "delivery/mqtt_edge.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -488,10 +489,11 @@ bool mqtt_requests_open(struct mqtt_account *a, struct epoch_reader *r)
 
 bool mqtt_is_served(struct mqtt_host *h, struct net_loop *l, struct account *a, slice pattern)
 {
-    char subject[3 * MQTT_NAME];
+    char subject[MQTT_RECORD_SUBJECT];
     struct codec_out out = codec_out_on(subject, sizeof subject);
     codec_out_put(&out, slice_first(pattern, pattern.len - 1));
     codec_out_byte(&out, '_');
+    assert(codec_out_ok(&out));
     const struct sublist_result *r =
         delivery_match(delivery_on(h->clients->delivery, l), a, codec_out_slice(&out));
     for (uint32_t i = 0; i < r->plain_count; i++) {
