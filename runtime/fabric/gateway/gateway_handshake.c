@@ -251,6 +251,8 @@ static void hear(struct gateway *g, const struct codec_info *info)
 void gateway_on_info(struct link *l, slice json)
 {
     struct gateway *g = gateway_of(l);
+    if (!g->registered && !link_stays_pinned(l)) /* A reload checks only the registered connections. */
+        return;
     size_t room = STRINGS(json);
     void *strings = malloc(room);
     struct codec_arena arena = codec_arena_on(strings, strings == NULL ? 0 : room);
