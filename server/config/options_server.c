@@ -392,8 +392,9 @@ static const struct opt_key keys[] = {
             OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
             "If set, only users of these accounts and of the system account may log in."),
     OPT_KEY("default_sentinel", OPT_FIELD(OPT_SECRET, operator.sentinel), OPT_NONE,
-            OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
-            "Bearer user JWT that is assumed for clients that present none."),
+            OPT_REACH(OPT_LIVE, OPT_KEEP),
+            "Bearer user JWT that is assumed for clients that present none. Revoke it to close their "
+            "connections."),
     OPT_KEY("jetstream", OPT_BLOCK("boolean or block", opt_read_jetstream, opt_jetstream_block),
             OPT_UNSET("`false`"), OPT_REACH(OPT_PARTLY, OPT_UNRELATED),
             "Turns JetStream on. `enabled` and `disabled` are accepted too."),

@@ -36,7 +36,7 @@ foreach(test accounts backup buckets callout commands dashboard differences guar
              many_loops pipeline replace resolvers rolling sourcing streams system_replies watching)
     midge_client_test(js_${test} node tests/clients/${test}.mjs)
 endforeach()
-foreach(test names values)
+foreach(test names values reloads)
     midge_client_test(js_${test} node tests/clients/settings/${test}.mjs)
     midge_test_properties(client_js_${test} TIMEOUT 600)
 endforeach()

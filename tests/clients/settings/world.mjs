@@ -94,7 +94,7 @@ export class Server extends Peer {
         server.config = join(server.folder, 'server.conf');
         server.store = join(server.folder, 'data');
         server.ports = {};
-        for (const name of ['http', 'route', 'leaf', 'mqtt', 'websocket'])
+        for (const name of ['http', 'route', 'gateway', 'leaf', 'mqtt', 'websocket'])
             server.ports[name] = await freePort();
         server.port = await freePort();
         return server;
