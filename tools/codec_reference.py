@@ -12,7 +12,8 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[1]
 HEADERS = ROOT / "runtime/include/midge"
 PAGE = ROOT / "docs/codec-reference.md"
-FIRST = "reader writer refusal client mqtt topic headers subject memory slice codec version".split()
+FIRST = ("reader writer refusal client mqtt mqtt_reason topic user_property headers subject memory slice codec"
+         " version").split()
 INSTALLED_PAGES = {"codec-library.md", "codec-reference.md"}
 
 COMMENT = re.compile(r"/\*.*?\*/", re.S)

@@ -11,6 +11,12 @@ static inline bool payload_is_written(bool complete, slice payload)
     return complete || payload.len > 0;
 }
 
+/* Returns whether the event announces a payload that it does not have. */
+static inline bool payload_is_missing(bool complete, slice payload, uint32_t size)
+{
+    return size > 0 && !payload_is_written(complete, payload);
+}
+
 /* Returns the size that the encoder announces. */
 static inline size_t payload_size(slice payload, uint32_t size)
 {

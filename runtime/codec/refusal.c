@@ -61,6 +61,13 @@ const char *codec_refusal_text(enum codec_refusal refusal)
         return "the packet needs at least one filter or reason code";
     case CODEC_REFUSED_NO_TOPIC:
         return "no valid MQTT topic or filter leads to this subject";
+    case CODEC_REFUSED_NO_PAYLOAD:
+        return "the message lacks its payload, which was skipped or has not arrived";
+    case CODEC_REFUSED_REASON_CODE:
+        return "the packet cannot have this reason code in this version of MQTT";
+    case CODEC_REFUSED_PARTIAL_EDIT:
+        return "members disagree: set an edited filter's options to 0, and empty the field of a cleared has_ "
+               "flag";
     }
     return "unknown error";
 }

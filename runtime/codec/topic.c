@@ -4,6 +4,7 @@
  * reversible, and change no topic that the Go server can carry. */
 #include "codec/mqtt_body.h"
 #include "codec/topic_text.h"
+#include "codec/utf8.h"
 #include "codec/writer_private.h"
 #include <midge/topic.h>
 
@@ -181,6 +182,24 @@ bool codec_topic_is_valid(slice topic)
 bool codec_topic_filter_is_valid(slice filter)
 {
     return check(filter, true) == CODEC_ACCEPTED;
+}
+
+bool codec_mqtt_text_is_portable(slice text)
+{
+    if (text.len > UINT16_MAX)
+        return false;
+    for (size_t at = 0; at < text.len;) {
+        if (text.ptr[at] >= ' ' && text.ptr[at] <= '~') {
+            at++;
+            continue;
+        }
+        uint32_t rune;
+        size_t n = utf8_decode(slice_from(text, at), &rune); /* 1 for an ASCII control or an invalid byte */
+        if (n == 1 || rune <= 0x9f || (rune >= 0xfdd0 && rune <= 0xfdef) || (rune & 0xfffe) == 0xfffe)
+            return false;
+        at += n;
+    }
+    return true;
 }
 
 static enum codec_refusal to_subject(struct codec_out *out, slice topic, bool filter)

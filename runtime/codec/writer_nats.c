@@ -1,9 +1,10 @@
 /* writer_nats.c: whole NATS messages, appended to an output. */
+#include "codec/payload_rules.h"
 #include "codec/writer_private.h"
 #include <midge/headers.h>
 #include <midge/subject.h>
 
-enum codec_refusal codec_write_client(struct codec_out *out, const struct codec_client_event *event)
+static enum codec_refusal append_client(struct codec_out *out, const struct codec_client_event *event)
 {
     size_t start = out->len, size = codec_client_encode(event, NULL, 0);
     if (size == 0)
@@ -14,7 +15,7 @@ enum codec_refusal codec_write_client(struct codec_out *out, const struct codec_
     return writer_finish(out, start, CODEC_ACCEPTED);
 }
 
-enum codec_refusal codec_write_server(struct codec_out *out, const struct codec_server_event *event)
+static enum codec_refusal append_server(struct codec_out *out, const struct codec_server_event *event)
 {
     size_t start = out->len, size = codec_server_encode(event, NULL, 0);
     if (size == 0)
@@ -23,6 +24,28 @@ enum codec_refusal codec_write_server(struct codec_out *out, const struct codec_
     if (at != NULL)
         codec_server_encode(event, at, size);
     return writer_finish(out, start, CODEC_ACCEPTED);
+}
+
+enum codec_refusal codec_write_client(struct codec_out *out, const struct codec_client_event *event)
+{
+    if (event->kind != CODEC_CLIENT_PUB && event->kind != CODEC_CLIENT_HPUB)
+        return event->kind == CODEC_CLIENT_PAYLOAD ? CODEC_REFUSED_KIND : append_client(out, event);
+    if (payload_is_missing(event->pub.payload_complete, event->pub.payload, event->pub.size))
+        return CODEC_REFUSED_NO_PAYLOAD;
+    struct codec_client_event whole = *event;
+    whole.pub.payload_complete = true;
+    return append_client(out, &whole);
+}
+
+enum codec_refusal codec_write_server(struct codec_out *out, const struct codec_server_event *event)
+{
+    if (event->kind != CODEC_SERVER_MSG && event->kind != CODEC_SERVER_HMSG)
+        return event->kind == CODEC_SERVER_PAYLOAD ? CODEC_REFUSED_KIND : append_server(out, event);
+    if (payload_is_missing(event->msg.payload_complete, event->msg.payload, event->msg.size))
+        return CODEC_REFUSED_NO_PAYLOAD;
+    struct codec_server_event whole = *event;
+    whole.msg.payload_complete = true;
+    return append_server(out, &whole);
 }
 
 enum codec_refusal codec_write_ping(struct codec_out *out)
@@ -61,7 +84,7 @@ static enum codec_refusal write_pub_line(struct codec_out *out, slice subject, s
                                                     .reply = reply,
                                                     .hdr_size = (uint32_t)hdr_size,
                                                     .size = (uint32_t)(hdr_size + body.len)}};
-    return is_too_long(hdr_size, body) ? CODEC_REFUSED_TOO_LONG : codec_write_client(out, &line);
+    return is_too_long(hdr_size, body) ? CODEC_REFUSED_TOO_LONG : append_client(out, &line);
 }
 
 /* Appends the rest of a message whose line was written with the result `why`. */
@@ -80,6 +103,8 @@ enum codec_refusal codec_write_pub(struct codec_out *out, const struct codec_cli
                                    slice body)
 {
     size_t start = out->len;
+    if (body.len == 0 && payload_is_missing(pub->payload_complete, pub->payload, pub->size))
+        return CODEC_REFUSED_NO_PAYLOAD;
     if (block.len > 0 && !codec_headers_block_is_valid(block))
         return CODEC_REFUSED_HEADER_BLOCK;
     return finish_message(out, start, write_pub_line(out, pub->subject, pub->reply, block.len, body), block,
@@ -90,6 +115,8 @@ enum codec_refusal codec_write_msg(struct codec_out *out, const struct codec_ser
                                    slice body)
 {
     size_t start = out->len;
+    if (body.len == 0 && payload_is_missing(msg->payload_complete, msg->payload, msg->size))
+        return CODEC_REFUSED_NO_PAYLOAD;
     if (is_too_long(block.len, body))
         return CODEC_REFUSED_TOO_LONG;
     if (block.len > 0 && !codec_headers_block_is_valid(block))
@@ -100,7 +127,7 @@ enum codec_refusal codec_write_msg(struct codec_out *out, const struct codec_ser
                                                     .reply = msg->reply,
                                                     .hdr_size = (uint32_t)block.len,
                                                     .size = (uint32_t)(block.len + body.len)}};
-    return finish_message(out, start, codec_write_server(out, &line), block, body);
+    return finish_message(out, start, append_server(out, &line), block, body);
 }
 
 /* The headers have been checked. No headers need no block. */

@@ -21,6 +21,7 @@
 #include <midge/line.h>
 #include <midge/memory.h>
 #include <midge/mqtt.h>
+#include <midge/mqtt_reason.h>
 #include <midge/nkeys.h>
 #include <midge/proxy.h>
 #include <midge/quote.h>
@@ -31,6 +32,7 @@
 #include <midge/slice.h>
 #include <midge/subject.h>
 #include <midge/topic.h>
+#include <midge/user_property.h>
 #include <midge/value.h>
 #include <midge/version.h>
 #include <midge/wire.h>

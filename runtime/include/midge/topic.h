@@ -9,8 +9,9 @@
  *     "+" and "#" in a filter        "*" and ">"
  *
  * nats-server has the same mapping, except that it refuses or misreads the topics of the two rows with
- * digits. The filter "a/#" also matches the topic "a", which "a.>" does not: subscribe to both. A prefix
- * "$share/GROUP/" is mapped like any other levels.
+ * digits. midge itself carries only topics that pass codec_mqtt_text_is_portable. The filter "a/#" also
+ * matches the topic "a", which "a.>" does not: subscribe to both. A prefix "$share/GROUP/" is mapped like any
+ * other levels.
  *
  * Each conversion appends its result to `out` and returns CODEC_ACCEPTED, or leaves out->len as it was and
  * says why. A topic is never longer than its subject. The functions allocate nothing and keep no state. */
@@ -33,6 +34,12 @@ CODEC_API bool codec_topic_is_valid(codec_slice topic);
 /* Returns whether a SUBSCRIBE can have this filter: wildcards are whole levels, "#" is the last level, and a
  * shared filter names its group. Otherwise the rules are those of a topic. */
 CODEC_API bool codec_topic_filter_is_valid(codec_slice filter);
+
+/* Returns whether every MQTT receiver must accept this text as a string: at most 65,535 bytes of UTF-8
+ * without control characters (U+0000 to U+001F, U+007F to U+009F) and Unicode non-characters. The parser and
+ * the writers allow these, except for NUL. A receiver may close the connection for them, and libmosquitto
+ * does. So check topics and properties that come from elsewhere. */
+CODEC_API bool codec_mqtt_text_is_portable(codec_slice text);
 
 /* Writes the subject of a topic. Every valid topic has one. */
 CODEC_API enum codec_refusal codec_topic_to_subject(struct codec_out *out, codec_slice topic);

@@ -11,7 +11,11 @@
  *
  * Each function appends all of its message and returns CODEC_ACCEPTED, or leaves out->len as it was and says
  * why. So check the result, not codec_out_ok. After CODEC_REFUSED_NO_ROOM, send what the buffer has and call
- * again. No argument may point into the output's unused room, or into an output that can grow.
+ * again. If the buffer was empty, the message needs a larger one, or an output with a `grow` function. No
+ * argument may point into the output's unused room, or into an output that can grow.
+ *
+ * An event that has a size but neither a payload nor payload_complete, as after a reader's skip_large, is
+ * CODEC_REFUSED_NO_PAYLOAD. PAYLOAD events are refused too. To write a message in parts, use the encoders.
  *
  * The functions allocate nothing and keep no state. They do not know the peer's max_payload. */
 #ifndef MIDGE_WRITER_H
@@ -66,7 +70,7 @@ CODEC_API enum codec_refusal codec_write_pong(struct codec_out *out);
 
 /* ---------------------------------------------------------------------------- any NATS event, for a proxy */
 
-/* Each writes an event by the rules of codec_client_encode. */
+/* Each writes an event by the rules of codec_client_encode, but never a message's line alone. */
 CODEC_API enum codec_refusal codec_write_client(struct codec_out *out,
                                                 const struct codec_client_event *event);
 CODEC_API enum codec_refusal codec_write_server(struct codec_out *out,
@@ -74,7 +78,8 @@ CODEC_API enum codec_refusal codec_write_server(struct codec_out *out,
 
 /* Each writes a message with another header block and body. Only the subject, reply and sid are taken from
  * the message; the verb and the sizes follow from the new content. An empty block means no headers. The
- * message's own block is codec_slice_first(payload, hdr_size), and its body is the rest of the payload. */
+ * message's own block is codec_slice_first(payload, hdr_size), and its body is the rest of the payload.
+ * A skipped message is refused unless it gets a body that is not empty. */
 CODEC_API enum codec_refusal codec_write_pub(struct codec_out *out, const struct codec_client_pub *pub,
                                              codec_slice header_block, codec_slice body);
 CODEC_API enum codec_refusal codec_write_msg(struct codec_out *out, const struct codec_server_msg *msg,
@@ -89,8 +94,14 @@ CODEC_API enum codec_refusal codec_write_json_member(struct codec_out *out, code
 /* ---------------------------------------------------------------------------------------------------- MQTT
  */
 
-/* Writes any packet by the rules of codec_mqtt_encode. In the functions below, `version` is 4 (for 3.1.1) or
- * 5. */
+/* Writes any packet by the rules of codec_mqtt_encode. It also refuses:
+ *
+ *  - a code that fails codec_mqtt_reason_is_valid, unless version 4 omits it and it is no failure;
+ *  - a CONNACK that reports both a failure and a session;
+ *  - an empty response topic;
+ *  - a parsed CONNECT in which a has_ flag was cleared, but its field is not empty.
+ *
+ * In the functions below, `version` is 4 (for 3.1.1) or 5. */
 CODEC_API enum codec_refusal codec_write_mqtt(struct codec_out *out, const struct codec_mqtt_event *event);
 
 /* Writes a CONNECT that asks for a clean session. `user` and `password` may be empty. `keep_alive` is in
@@ -100,16 +111,16 @@ CODEC_API enum codec_refusal codec_write_mqtt_connect(struct codec_out *out, uin
                                                       codec_slice client_id, codec_slice user,
                                                       codec_slice password, uint16_t keep_alive);
 
-/* Writes a whole PUBLISH, and ignores its size and payload_complete. The `count` properties follow those that
- * it already has; version 4 omits all of them. A header is a CODEC_MQTT_USER_PROPERTY with `text` and `pair`.
- */
+/* Writes a whole PUBLISH, whose size follows from its payload. The `count` properties follow those that it
+ * already has; version 4 omits all of them. user_property.h makes the property of a NATS header. */
 CODEC_API enum codec_refusal codec_write_mqtt_publish(struct codec_out *out, uint8_t version,
                                                       const struct codec_mqtt_publish *publish,
                                                       const struct codec_mqtt_property *properties,
                                                       size_t count);
 
 /* Each writes a packet with `count` filters, which must pass codec_topic_filter_is_valid. `packet_id` is not
- * 0. A filter needs only `filter`, and for a SUBSCRIBE `qos`. */
+ * 0. A filter needs only `filter`, and for a SUBSCRIBE `qos`. `options` must be 0 or agree with the other
+ * members, so set it to 0 when you edit a parsed filter. */
 CODEC_API enum codec_refusal codec_write_mqtt_subscribe(struct codec_out *out, uint8_t version,
                                                         uint16_t packet_id,
                                                         const struct codec_mqtt_filter *filters,

@@ -38,11 +38,15 @@ static enum codec_rc copy_message(struct codec_reader *r, enum protocol protocol
                                             : codec_read_mqtt(r, in, &mqtt);
     if (rc == CODEC_ERROR)
         *error = protocol == CLIENT ? client.error : protocol == SERVER ? server.error : mqtt.error;
-    if (rc == CODEC_EVENT)
-        CU_ASSERT_EQUAL(protocol == CLIENT   ? codec_write_client(out, &client)
-                        : protocol == SERVER ? codec_write_server(out, &server)
-                                             : codec_write_mqtt(out, &mqtt),
-                        CODEC_ACCEPTED);
+    if (rc == CODEC_EVENT) { /* the encoders, unlike the writers, accept the head of a skipped message */
+        uint8_t *at = out->ptr + out->len;
+        size_t room = out->cap - out->len;
+        size_t n = protocol == CLIENT   ? codec_client_encode(&client, at, room)
+                   : protocol == SERVER ? codec_server_encode(&server, at, room)
+                                        : codec_mqtt_encode(&mqtt, at, room);
+        CU_ASSERT_FATAL(n > 0 && n <= room);
+        out->len += n;
+    }
     return rc;
 }
 

@@ -163,6 +163,162 @@ static void test_mqtt_writers(void)
     REFUSES(codec_write_mqtt_subscribe(fresh(), 4, 1, &filter, 1), FILTER);
 }
 
+static struct codec_mqtt_event read_packet(slice in, size_t cap)
+{
+    static uint8_t buffer[64];
+    struct codec_reader r;
+    struct codec_mqtt_event e;
+    codec_reader_for_mqtt(&r, buffer, cap, CODEC_MQTT_FROM_ANY, 4);
+    r.skip_large = true;
+    CU_ASSERT_EQUAL(codec_read_mqtt(&r, &in, &e), CODEC_EVENT);
+    return e;
+}
+
+static void test_a_message_without_its_payload_is_refused(void)
+{
+    struct codec_mqtt_event mqtt = read_packet(S("\x30\x0c\0\1t123456789"), 8);
+    REFUSES(codec_write_mqtt(fresh(), &mqtt), NO_PAYLOAD);
+    REFUSES(codec_write_mqtt_publish(fresh(), 5, &mqtt.publish, NULL, 0), NO_PAYLOAD);
+    mqtt.publish.payload = S("x");
+    WRITES(codec_write_mqtt_publish(fresh(), 4, &mqtt.publish, NULL, 0), "\x30\4\0\1tx");
+    struct codec_client_event pub = parsed(S("PUB a 9\r\n"));
+    REFUSES(codec_write_client(fresh(), &pub), NO_PAYLOAD);
+    REFUSES(codec_write_pub(fresh(), &pub.pub, SLICE_EMPTY, pub.pub.payload), NO_PAYLOAD);
+    WRITES(codec_write_pub(fresh(), &pub.pub, SLICE_EMPTY, S("x")), "PUB a 1\r\nx\r\n");
+    pub.pub.size = 0;
+    WRITES(codec_write_client(fresh(), &pub), "PUB a 0\r\n\r\n");
+    struct codec_server_event msg = {.kind = CODEC_SERVER_MSG,
+                                     .msg = {.subject = S("a"), .sid = S("1"), .size = 9}};
+    REFUSES(codec_write_server(fresh(), &msg), NO_PAYLOAD);
+    REFUSES(codec_write_msg(fresh(), &msg.msg, SLICE_EMPTY, msg.msg.payload), NO_PAYLOAD);
+    msg.msg.size = 0;
+    WRITES(codec_write_server(fresh(), &msg), "MSG a 1 0\r\n\r\n");
+    REFUSES(codec_write_client(fresh(), &(struct codec_client_event){.kind = CODEC_CLIENT_PAYLOAD}), KIND);
+    REFUSES(codec_write_server(fresh(), &(struct codec_server_event){.kind = CODEC_SERVER_PAYLOAD}), KIND);
+    REFUSES(codec_write_mqtt(fresh(), &(struct codec_mqtt_event){.type = CODEC_MQTT_PAYLOAD}), KIND);
+}
+
+static void test_partial_edits_are_refused(void)
+{
+    struct codec_mqtt_filter f;
+    slice list = S("\0\1t\2");
+    CU_ASSERT_FATAL(codec_mqtt_filter_next(&list, true, &f));
+    WRITES(codec_write_mqtt_subscribe(fresh(), 4, 1, &f, 1), "\x82\6\0\1\0\1t\2");
+    f.qos = 0;
+    REFUSES(codec_write_mqtt_subscribe(fresh(), 4, 1, &f, 1), PARTIAL_EDIT);
+    f.options = 0;
+    WRITES(codec_write_mqtt_subscribe(fresh(), 4, 1, &f, 1), "\x82\6\0\1\0\1t\0");
+
+    struct codec_mqtt_event e = read_packet(S("\x10\x19\0\4MQTT\4\xc6\0\0\0\1i\0\1w\0\1m\0\1u\0\1p"), 64);
+    bool *const flags[] = {&e.connect.has_will, &e.connect.has_user, &e.connect.has_password};
+    for (size_t i = 0; i < 3; i++) {
+        *flags[i] = false;
+        REFUSES(codec_write_mqtt(fresh(), &e), PARTIAL_EDIT);
+        *flags[i] = true;
+    }
+    e.connect.has_password = false;
+    e.connect.password = SLICE_EMPTY;
+    WRITES(codec_write_mqtt(fresh(), &e), "\x10\x16\0\4MQTT\4\x86\0\0\0\1i\0\1w\0\1m\0\1u");
+}
+
+static void test_an_empty_response_topic_is_refused(void)
+{
+    const struct codec_mqtt_property empty = {.id = CODEC_MQTT_RESPONSE_TOPIC},
+                                     type = {.id = CODEC_MQTT_CONTENT_TYPE};
+    struct codec_mqtt_publish p = {.topic = S("t")};
+    REFUSES(codec_write_mqtt_publish(fresh(), 5, &p, &empty, 1), TOPIC);
+    p.properties = S("\x08\0\0");
+    REFUSES(codec_write_mqtt_publish(fresh(), 5, &p, NULL, 0), TOPIC);
+    REFUSES(codec_write_mqtt_publish(fresh(), 5, &p, &type, 1), TOPIC);
+    WRITES(codec_write_mqtt_publish(fresh(), 4, &p, NULL, 0), "\x30\3\0\1t");
+}
+
+static void test_reason_codes(void)
+{
+    struct codec_mqtt_event e = {
+        .type = CODEC_MQTT_CONNACK, .version = 5, .connack.reason = CODEC_MQTT_RC_NOT_AUTHORIZED};
+    WRITES(codec_write_mqtt(fresh(), &e), "\x20\3\0\x87\0");
+    e.version = 4;
+    REFUSES(codec_write_mqtt(fresh(), &e), REASON_CODE);
+    CU_ASSERT_EQUAL(codec_mqtt_encode(&e, NULL, 0), 4); /* released programs can send any code */
+    e.connack.reason = CODEC_MQTT_V4_NOT_AUTHORIZED;
+    WRITES(codec_write_mqtt(fresh(), &e), "\x20\2\0\5");
+    e.version = 5;
+    REFUSES(codec_write_mqtt(fresh(), &e), REASON_CODE);
+    e.connack = (struct codec_mqtt_connack){.session_present = true, .reason = CODEC_MQTT_RC_BANNED};
+    REFUSES(codec_write_mqtt(fresh(), &e), FLAGS);
+
+    e = (struct codec_mqtt_event){
+        .type = CODEC_MQTT_SUBACK, .version = 4, .codes = {.packet_id = 1, .codes = S("\2\x87")}};
+    REFUSES(codec_write_mqtt(fresh(), &e), REASON_CODE);
+    e.codes.codes = S("\2\x80");
+    WRITES(codec_write_mqtt(fresh(), &e), "\x90\4\0\1\2\x80");
+    e = (struct codec_mqtt_event){.type = CODEC_MQTT_PUBACK,
+                                  .version = 4,
+                                  .ack = {.packet_id = 1, .reason = CODEC_MQTT_RC_QUOTA_EXCEEDED}};
+    REFUSES(codec_write_mqtt(fresh(), &e), REASON_CODE);
+    e.ack.reason = CODEC_MQTT_RC_NO_MATCHING_SUBSCRIBERS;
+    WRITES(codec_write_mqtt(fresh(), &e), "\x40\2\0\1");
+
+    CU_ASSERT_STRING_EQUAL(codec_mqtt_reason_text(4, CODEC_MQTT_CONNACK, 2), "identifier rejected");
+    CU_ASSERT_STRING_EQUAL(codec_mqtt_reason_text(4, CODEC_MQTT_SUBACK, 2), "granted QoS 2");
+    CU_ASSERT_STRING_EQUAL(codec_mqtt_reason_text(5, CODEC_MQTT_DISCONNECT, 0x8e), "session taken over");
+    CU_ASSERT_STRING_EQUAL(codec_mqtt_reason_text(5, CODEC_MQTT_CONNACK, 0x8e), "unknown reason code");
+    /* How many codes MQTT 5 lists for each type of packet. */
+    static const unsigned counts[] = {0, 0, 22, 0, 9, 9, 2, 2, 0, 12, 0, 7, 0, 0, 30, 3, 0};
+    for (unsigned type = 0; type <= CODEC_MQTT_PAYLOAD; type++) {
+        unsigned n = 0;
+        for (unsigned code = 0; code < 256; code++)
+            n += codec_mqtt_reason_is_valid(5, (enum codec_mqtt_type)type, (uint8_t)code);
+        CU_ASSERT_EQUAL(n, counts[type]);
+    }
+}
+
+static void test_user_properties_as_headers(void)
+{
+    static const struct {
+        const char *name, *value, *header_name, *header_value;
+    } cases[] = {{"k", "a: b", "k", "a: b"},
+                 {"Nats", "", "Nats", ""},
+                 {"a:", "x", "Nmqtt-Property", "YTo=,eA=="},
+                 {"n", "1\r\n", "Nmqtt-Property", "bg==,MQ0K"},
+                 {"", "", "Nmqtt-Property", ","},
+                 {"NATS-x", "", "Nmqtt-Property", "TkFUUy14,"},
+                 {"Nmqtt-", "", "Nmqtt-Property", "Tm1xdHQt,"}};
+    uint8_t decoded[16];
+    struct codec_mqtt_property p;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        slice name = slice_str(cases[i].header_name), value = SLICE_EMPTY;
+        codec_headers_begin(fresh(), 0, SLICE_EMPTY);
+        codec_user_property_to_header(&out, slice_str(cases[i].name), slice_str(cases[i].value));
+        codec_headers_end(&out);
+        CU_ASSERT(codec_headers_block_is_valid(codec_out_slice(&out)));
+        CU_ASSERT(codec_headers_get(codec_out_slice(&out), name, &value) &&
+                  slice_eq_str(value, cases[i].header_value));
+        CU_ASSERT(codec_user_property_from_header(name, value, decoded, &p) &&
+                  p.id == CODEC_MQTT_USER_PROPERTY);
+        CU_ASSERT(slice_eq_str(p.text, cases[i].name) && slice_eq_str(p.pair, cases[i].value));
+    }
+    CU_ASSERT_FALSE(codec_user_property_from_header(S("Nmqtt-Pub"), S("1"), decoded, &p));
+    CU_ASSERT_FALSE(codec_user_property_from_header(S("Nmqtt-Property"), S("eA=="), decoded, &p));
+    CU_ASSERT_FALSE(codec_user_property_from_header(S("Nmqtt-Property"), S("eA==,e"), decoded, &p));
+}
+
+static void test_portable_text(void)
+{
+    static const char *const portable[] = {
+        "", " ~", "\xc2\xa0", "\xef\xb7\x8f", "\xef\xb7\xb0", "\xef\xbf\xbd", "\xf4\x8f\xbf\xbd"};
+    static const char *const others[] = {"a\t",          "\x1f",         "\x7f",
+                                         "\xc2\x80",     "\xc2\x9f",     "\xef\xb7\x90",
+                                         "\xef\xb7\xaf", "\xef\xbf\xbe", "\xf0\x9f\xbf\xbf",
+                                         "\xed\xa0\x80", "\xc3",         "\xff"};
+    for (size_t i = 0; i < sizeof(portable) / sizeof(portable[0]); i++)
+        CU_ASSERT(codec_mqtt_text_is_portable(slice_str(portable[i])));
+    for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
+        CU_ASSERT_FALSE(codec_mqtt_text_is_portable(slice_str(others[i])));
+    CU_ASSERT_FALSE(codec_mqtt_text_is_portable(S("a\0")));
+}
+
 static void test_topics(void)
 {
     WRITES(codec_topic_to_subject(fresh(), S("/v1.2/my room//*")), "/.v1//2.my/20room././2A");
@@ -192,7 +348,7 @@ static void test_every_byte_at_every_place_of_a_topic(void)
 
 static void test_every_refusal_has_a_sentence(void)
 {
-    for (int why = CODEC_ACCEPTED; why <= CODEC_REFUSED_NO_TOPIC; why++)
+    for (int why = CODEC_ACCEPTED; why <= CODEC_REFUSED_PARTIAL_EDIT; why++)
         CU_ASSERT_STRING_NOT_EQUAL(codec_refusal_text((enum codec_refusal)why), "unknown error");
 }
 
@@ -204,6 +360,12 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_connect),
     UNIT_TEST(test_header_writers),
     UNIT_TEST(test_mqtt_writers),
+    UNIT_TEST(test_a_message_without_its_payload_is_refused),
+    UNIT_TEST(test_partial_edits_are_refused),
+    UNIT_TEST(test_an_empty_response_topic_is_refused),
+    UNIT_TEST(test_reason_codes),
+    UNIT_TEST(test_user_properties_as_headers),
+    UNIT_TEST(test_portable_text),
     UNIT_TEST(test_topics),
     UNIT_TEST(test_every_byte_at_every_place_of_a_topic),
     UNIT_TEST(test_every_refusal_has_a_sentence),
