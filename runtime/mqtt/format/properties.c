@@ -5,35 +5,21 @@
 #include <inttypes.h>
 #include <midge/base64.h>
 #include <midge/headers.h>
+#include <midge/topic.h>
+#include <midge/user_property.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 
 #define MS      1000
 #define OWN     "Nmqtt-"
-#define ESCAPED OWN "Property:"
+#define ESCAPED OWN "Property"
 
 /* ---- text in header lines ---- */
 
-static bool is_blank(uint8_t b)
-{
-    return b == ' ' || b == '\t';
-}
-
 bool mqtt_fits_header(slice value)
 {
-    return value.len == 0 ||
-           (!is_blank(value.ptr[0]) && !is_blank(value.ptr[value.len - 1]) &&
-            memchr(value.ptr, '\r', value.len) == NULL && memchr(value.ptr, '\n', value.len) == NULL);
-}
-
-static bool is_header_name(slice name)
-{
-    for (size_t i = 0; i < name.len; i++) {
-        if (name.ptr[i] <= ' ' || name.ptr[i] > '~' || name.ptr[i] == ':')
-            return false;
-    }
-    return name.len > 0;
+    return codec_headers_value_is_valid(value);
 }
 
 /* Ignores letter case, since some readers of headers do. */
@@ -51,31 +37,13 @@ static void put_line(struct codec_out *out, slice name, slice value)
     codec_out_put(out, SLICE_LIT("\r\n"));
 }
 
-static void put_base64(struct codec_out *out, slice bytes)
-{
-    uint8_t *room =
-        bytes.len == 0 ? NULL : codec_out_room(out, codec_base64_size(bytes.len, CODEC_BASE64_STD));
-    if (room != NULL)
-        codec_base64_encode(bytes, CODEC_BASE64_STD, room);
-}
-
 static void put_base64_line(struct codec_out *out, const char *name_and_colon, slice bytes)
 {
     codec_out_put(out, slice_str(name_and_colon));
-    put_base64(out, bytes);
+    uint8_t *room = codec_out_room(out, codec_base64_size(bytes.len, CODEC_BASE64_STD));
+    if (room != NULL)
+        codec_base64_encode(bytes, CODEC_BASE64_STD, room);
     codec_out_put(out, SLICE_LIT("\r\n"));
-}
-
-static void put_user_property(struct codec_out *out, slice name, slice value)
-{
-    if (is_header_name(name) && mqtt_fits_header(value) && !has_prefix(name, "Nats-") &&
-        !has_prefix(name, OWN)) {
-        put_line(out, name, value);
-        return;
-    }
-    codec_out_put(out, SLICE_LIT(ESCAPED));
-    put_base64(out, name);
-    put_base64_line(out, ",", value);
 }
 
 /* Decodes into `room`, which has text.len + 3 bytes. */
@@ -87,16 +55,12 @@ static bool decode(slice text, uint8_t *room, slice *bytes)
     return ok;
 }
 
-/* Splits the value of an Nmqtt-Property line. Returns the memory of both parts for the caller to free, or
- * NULL when the value is malformed or on allocation failure. */
-static void *unescape(slice text, slice *name, slice *value)
+/* Decodes the value of an Nmqtt-Property line. Returns the property's memory for the caller to free, or NULL
+ * when the value is malformed or on allocation failure. */
+static void *unescape(slice text, struct codec_mqtt_property *p)
 {
-    const uint8_t *comma = text.len == 0 ? NULL : memchr(text.ptr, ',', text.len);
-    uint8_t *room = comma == NULL ? NULL : malloc(text.len + 6);
-    if (room == NULL)
-        return NULL;
-    size_t n = (size_t)(comma - text.ptr);
-    if (decode(slice_first(text, n), room, name) && decode(slice_from(text, n + 1), room + n + 3, value))
+    uint8_t *room = text.len == 0 ? NULL : malloc(text.len);
+    if (room != NULL && codec_user_property_from_header(SLICE_LIT(ESCAPED), text, room, p))
         return room;
     free(room);
     return NULL;
@@ -121,7 +85,7 @@ void mqtt_properties_read(slice properties, int64_t now_ms, struct codec_out *li
     while (codec_mqtt_property_next(&properties, &p)) {
         switch (p.id) {
         case CODEC_MQTT_USER_PROPERTY:
-            put_user_property(lines, p.text, p.pair);
+            codec_user_property_to_header(lines, p.text, p.pair);
             break;
         case CODEC_MQTT_CONTENT_TYPE:
             if (mqtt_fits_header(p.text))
@@ -152,7 +116,7 @@ void mqtt_properties_read(slice properties, int64_t now_ms, struct codec_out *li
 
 static bool may_expose(slice name, slice value, mqtt_trace_check *may_trace, void *ctx)
 {
-    if (!has_prefix(name, "Nats-") || !is_header_name(name) || !mqtt_fits_header(value))
+    if (!has_prefix(name, "Nats-") || !codec_user_property_fits_header(name, value))
         return false;
     if (slice_eq_str(name, "Nats-Trace-Dest"))
         return may_trace(ctx, value);
@@ -163,13 +127,14 @@ void mqtt_properties_expose(slice lines, mqtt_trace_check *may_trace, void *ctx,
 {
     const uint8_t *end;
     while (lines.len > 0 && (end = memchr(lines.ptr, '\n', lines.len)) != NULL) {
-        slice line = slice_first(lines, (size_t)(end - lines.ptr) + 1), name = SLICE_EMPTY,
-              value = SLICE_EMPTY;
+        slice line = slice_first(lines, (size_t)(end - lines.ptr) + 1);
+        const slice prefix = SLICE_LIT(ESCAPED ":");
+        struct codec_mqtt_property p;
         void *memory = NULL;
-        if (slice_starts(line, SLICE_LIT(ESCAPED)))
-            memory = unescape(slice_from(slice_first(line, line.len - 2), sizeof ESCAPED - 1), &name, &value);
-        if (memory != NULL && may_expose(name, value, may_trace, ctx))
-            put_line(out, name, value);
+        if (slice_starts(line, prefix))
+            memory = unescape(slice_from(slice_first(line, line.len - 2), prefix.len), &p);
+        if (memory != NULL && may_expose(p.text, p.pair, may_trace, ctx))
+            put_line(out, p.text, p.pair);
         else
             codec_out_put(out, line);
         free(memory);
@@ -185,7 +150,7 @@ void mqtt_properties_lines(slice hdr, struct codec_out *lines)
         if (e.kind != CODEC_HEADERS_FIELD)
             continue;
         if (!has_prefix(e.name, OWN)) /* earlier versions staged "Nats-" names unescaped */
-            put_user_property(lines, e.name, e.value);
+            codec_user_property_to_header(lines, e.name, e.value);
         else if (!slice_eq_str(e.name, OWN "Pub") && !slice_eq_str(e.name, OWN "Subject") &&
                  !slice_eq_str(e.name, OWN "Mapped") && !slice_eq_str(e.name, OWN "Domain"))
             put_line(lines, e.name, e.value);
@@ -194,7 +159,8 @@ void mqtt_properties_lines(slice hdr, struct codec_out *lines)
 
 /* ---- to MQTT ---- */
 
-/* A NATS publisher can write any header, so everything is validated and no property is written twice. */
+/* A NATS publisher can write any header, so everything is validated and no property is written twice.
+ * Text for which a subscriber may close its connection is left out, or a session would get it for ever. */
 struct writer {
     struct codec_out *out;
     uint64_t written; /* a bit for each property id */
@@ -212,7 +178,7 @@ void mqtt_property_put(struct codec_out *out, const struct codec_mqtt_property *
 static void write_once(struct writer *w, uint8_t id, enum codec_mqtt_value kind, slice text, uint32_t number)
 {
     const struct codec_mqtt_property p = {.id = id, .value = kind, .text = text, .number = number};
-    if ((w->written >> id & 1) || (kind == CODEC_MQTT_STRING && !mqtt_is_string(text)))
+    if ((w->written >> id & 1) || (kind == CODEC_MQTT_STRING && !codec_mqtt_text_is_portable(text)))
         return;
     w->written |= UINT64_C(1) << id;
     mqtt_property_put(w->out, &p);
@@ -222,7 +188,7 @@ static void write_pair(struct writer *w, slice name, slice value)
 {
     const struct codec_mqtt_property p = {
         .id = CODEC_MQTT_USER_PROPERTY, .value = CODEC_MQTT_PAIR, .text = name, .pair = value};
-    if (mqtt_is_string(name) && mqtt_is_string(value))
+    if (codec_mqtt_text_is_portable(name) && codec_mqtt_text_is_portable(value))
         mqtt_property_put(w->out, &p);
 }
 
@@ -246,10 +212,10 @@ static void write_decoded(struct writer *w, uint8_t id, enum codec_mqtt_value ki
 
 static void write_escaped_pair(struct writer *w, slice text)
 {
-    slice name, value;
-    void *memory = unescape(text, &name, &value);
+    struct codec_mqtt_property p;
+    void *memory = unescape(text, &p);
     if (memory != NULL)
-        write_pair(w, name, value);
+        write_pair(w, p.text, p.pair);
     free(memory);
 }
 
