@@ -127,6 +127,9 @@
     <elf-symbol name='codec_mqtt_property_encode' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_mqtt_property_name' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_mqtt_property_next' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_mqtt_reason_is_valid' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_mqtt_reason_text' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_mqtt_text_is_portable' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_mqtt_type_name' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_nkey_decode_public' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_nkey_decode_seed' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
@@ -215,6 +218,9 @@
     <elf-symbol name='codec_topic_filter_to_subject' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_topic_is_valid' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_topic_to_subject' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_user_property_fits_header' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_user_property_from_header' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='codec_user_property_to_header' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_value_bool' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_value_error_text' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='codec_value_get' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
@@ -274,6 +280,14 @@
       <parameter type-id='72e602d5'/>
       <parameter type-id='78c0d1a1'/>
       <parameter type-id='fd012108'/>
+      <return type-id='eca08624'/>
+    </function-decl>
+  </abi-instr>
+  <abi-instr address-size='64' path='server_client.c' language='LANG_C11'>
+    <function-decl name='codec_server_next' mangled-name='codec_server_next' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_server_next'>
+      <parameter type-id='241fb569'/>
+      <parameter type-id='78c0d1a1'/>
+      <parameter type-id='c170814c'/>
       <return type-id='eca08624'/>
     </function-decl>
   </abi-instr>
@@ -340,6 +354,9 @@
       <enumerator name='CODEC_REFUSED_PROPERTY' value='24'/>
       <enumerator name='CODEC_REFUSED_EMPTY_LIST' value='25'/>
       <enumerator name='CODEC_REFUSED_NO_TOPIC' value='26'/>
+      <enumerator name='CODEC_REFUSED_NO_PAYLOAD' value='27'/>
+      <enumerator name='CODEC_REFUSED_REASON_CODE' value='28'/>
+      <enumerator name='CODEC_REFUSED_PARTIAL_EDIT' value='29'/>
     </enum-decl>
     <type-decl name='long int' size-in-bits='64' id='95e97e5e'/>
     <class-decl name='codec_ack' size-in-bits='192' is-struct='yes' visibility='default' id='371b80db'>
@@ -3578,6 +3595,20 @@
       <return type-id='b59d7dce'/>
     </function-decl>
   </abi-instr>
+  <abi-instr address-size='64' path='mqtt_reason.c' language='LANG_C11'>
+    <function-decl name='codec_mqtt_reason_is_valid' mangled-name='codec_mqtt_reason_is_valid' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_mqtt_reason_is_valid'>
+      <parameter type-id='b96825af'/>
+      <parameter type-id='caaca826'/>
+      <parameter type-id='b96825af'/>
+      <return type-id='c894953d'/>
+    </function-decl>
+    <function-decl name='codec_mqtt_reason_text' mangled-name='codec_mqtt_reason_text' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_mqtt_reason_text'>
+      <parameter type-id='b96825af'/>
+      <parameter type-id='caaca826'/>
+      <parameter type-id='b96825af'/>
+      <return type-id='80f4b756'/>
+    </function-decl>
+  </abi-instr>
   <abi-instr address-size='64' path='mqtt_text.c' language='LANG_C11'>
     <function-decl name='codec_mqtt_type_name' mangled-name='codec_mqtt_type_name' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_mqtt_type_name'>
       <parameter type-id='caaca826'/>
@@ -4079,12 +4110,6 @@
       <parameter type-id='b59d7dce'/>
       <return type-id='48b5725f'/>
     </function-decl>
-    <function-decl name='codec_server_next' mangled-name='codec_server_next' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_server_next'>
-      <parameter type-id='241fb569'/>
-      <parameter type-id='78c0d1a1'/>
-      <parameter type-id='c170814c'/>
-      <return type-id='eca08624'/>
-    </function-decl>
   </abi-instr>
   <abi-instr address-size='64' path='subject.c' language='LANG_C11'>
     <function-decl name='codec_subject_token' mangled-name='codec_subject_token' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_subject_token'>
@@ -4117,6 +4142,10 @@
       <parameter type-id='1cac9236'/>
       <return type-id='c894953d'/>
     </function-decl>
+    <function-decl name='codec_mqtt_text_is_portable' mangled-name='codec_mqtt_text_is_portable' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_mqtt_text_is_portable'>
+      <parameter type-id='1cac9236'/>
+      <return type-id='c894953d'/>
+    </function-decl>
     <function-decl name='codec_topic_to_subject' mangled-name='codec_topic_to_subject' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_topic_to_subject'>
       <parameter type-id='710f4d18'/>
       <parameter type-id='1cac9236'/>
@@ -4136,6 +4165,26 @@
       <parameter type-id='710f4d18'/>
       <parameter type-id='1cac9236'/>
       <return type-id='9ee778b1'/>
+    </function-decl>
+  </abi-instr>
+  <abi-instr address-size='64' path='user_property.c' language='LANG_C11'>
+    <function-decl name='codec_user_property_fits_header' mangled-name='codec_user_property_fits_header' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_user_property_fits_header'>
+      <parameter type-id='1cac9236'/>
+      <parameter type-id='1cac9236'/>
+      <return type-id='c894953d'/>
+    </function-decl>
+    <function-decl name='codec_user_property_to_header' mangled-name='codec_user_property_to_header' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_user_property_to_header'>
+      <parameter type-id='710f4d18'/>
+      <parameter type-id='1cac9236'/>
+      <parameter type-id='1cac9236'/>
+      <return type-id='48b5725f'/>
+    </function-decl>
+    <function-decl name='codec_user_property_from_header' mangled-name='codec_user_property_from_header' visibility='default' binding='global' size-in-bits='64' elf-symbol-id='codec_user_property_from_header'>
+      <parameter type-id='1cac9236'/>
+      <parameter type-id='1cac9236'/>
+      <parameter type-id='ae3e8ca6'/>
+      <parameter type-id='d51a904e'/>
+      <return type-id='c894953d'/>
     </function-decl>
   </abi-instr>
   <abi-instr address-size='64' path='value.c' language='LANG_C11'>
