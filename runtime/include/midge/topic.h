@@ -9,9 +9,8 @@
  *     "+" and "#" in a filter        "*" and ">"
  *
  * nats-server has the same mapping, except that it refuses or misreads the topics of the two rows with
- * digits. midge itself carries only topics that pass codec_mqtt_text_is_portable. The filter "a/#" also
- * matches the topic "a", which "a.>" does not: subscribe to both. A prefix "$share/GROUP/" is mapped like any
- * other levels.
+ * digits. The filter "a/#" also matches the topic "a", which "a.>" does not: subscribe to both. A prefix
+ * "$share/GROUP/" is mapped like any other levels.
  *
  * Each conversion appends its result to `out` and returns CODEC_ACCEPTED, or leaves out->len as it was and
  * says why. A topic is never longer than its subject. The functions allocate nothing and keep no state. */

@@ -5,7 +5,6 @@
 #include <inttypes.h>
 #include <midge/base64.h>
 #include <midge/headers.h>
-#include <midge/topic.h>
 #include <midge/user_property.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -159,8 +158,7 @@ void mqtt_properties_lines(slice hdr, struct codec_out *lines)
 
 /* ---- to MQTT ---- */
 
-/* A NATS publisher can write any header, so everything is validated and no property is written twice.
- * Text for which a subscriber may close its connection is left out, or a session would get it for ever. */
+/* A NATS publisher can write any header, so everything is validated and no property is written twice. */
 struct writer {
     struct codec_out *out;
     uint64_t written; /* a bit for each property id */
@@ -178,7 +176,7 @@ void mqtt_property_put(struct codec_out *out, const struct codec_mqtt_property *
 static void write_once(struct writer *w, uint8_t id, enum codec_mqtt_value kind, slice text, uint32_t number)
 {
     const struct codec_mqtt_property p = {.id = id, .value = kind, .text = text, .number = number};
-    if ((w->written >> id & 1) || (kind == CODEC_MQTT_STRING && !codec_mqtt_text_is_portable(text)))
+    if ((w->written >> id & 1) || (kind == CODEC_MQTT_STRING && !mqtt_is_string(text)))
         return;
     w->written |= UINT64_C(1) << id;
     mqtt_property_put(w->out, &p);
@@ -188,7 +186,7 @@ static void write_pair(struct writer *w, slice name, slice value)
 {
     const struct codec_mqtt_property p = {
         .id = CODEC_MQTT_USER_PROPERTY, .value = CODEC_MQTT_PAIR, .text = name, .pair = value};
-    if (codec_mqtt_text_is_portable(name) && codec_mqtt_text_is_portable(value))
+    if (mqtt_is_string(name) && mqtt_is_string(value))
         mqtt_property_put(w->out, &p);
 }
 

@@ -1,11 +1,18 @@
 #include "mqtt/format/topic.h"
 
-#include <midge/topic.h>
+#include "codec/utf8.h"
+
 #include <stdlib.h>
 
-/* Returns whether the subject's topic is portable and leads back to the subject. A stray slash makes it a
- * second spelling, which permissions about the first would not cover. Returns false on allocation failure. */
-static bool survives_round_trip(slice subject)
+bool mqtt_is_string(slice text)
+{
+    return text.len == 0 ||
+           (text.len <= UINT16_MAX && memchr(text.ptr, 0, text.len) == NULL && utf8_valid(text));
+}
+
+/* Returns whether the subject is the one that its own topic has. A stray slash makes it a second spelling,
+ * which permissions about the first would not cover. Returns false on allocation failure. */
+static bool is_canonical(slice subject)
 {
     uint8_t small[1024];
     size_t room = subject.len + MQTT_SUBJECT_ROOM(subject.len);
@@ -13,9 +20,8 @@ static bool survives_round_trip(slice subject)
     if (topic == NULL)
         return false;
     uint8_t *back = topic + subject.len;
-    slice text = slice_make(topic, mqtt_topic_of(subject, topic));
-    bool same = codec_mqtt_text_is_portable(text) &&
-                slice_eq(slice_make(back, mqtt_subject_of(text, false, back)), subject);
+    size_t len = mqtt_subject_of(slice_make(topic, mqtt_topic_of(subject, topic)), false, back);
+    bool same = slice_eq(slice_make(back, len), subject);
     if (topic != small)
         free(topic);
     return same;
@@ -27,15 +33,14 @@ bool mqtt_has_topic(slice subject)
     bool has_slash = false;
     for (size_t i = 0; i < subject.len; i++) {
         uint8_t b = subject.ptr[i];
-        if (b == '+' || b == '#' || b < ' ' || b == 0x7f)
+        if (b == '+' || b == '#' || b == 0)
             return false;
         all |= b;
         has_slash |= b == '/';
     }
-    if (has_slash)
-        return survives_round_trip(subject);
-    /* Without a slash, the topic differs from the subject only in its separators. */
-    return all >= 0x80 ? codec_mqtt_text_is_portable(subject) : subject.len > 0 && subject.len <= UINT16_MAX;
+    if (subject.len == 0 || (has_slash && !is_canonical(subject)) || (all >= 0x80 && !utf8_valid(subject)))
+        return false;
+    return subject.len <= UINT16_MAX || mqtt_topic_of(subject, NULL) <= UINT16_MAX;
 }
 
 slice mqtt_take_group(slice *subject)

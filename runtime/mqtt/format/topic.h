@@ -11,10 +11,12 @@
 /* Turns the subject of a subscription into its topic filter, in place, and returns the new length. */
 size_t mqtt_filter_of(uint8_t *subject, size_t len);
 
-/* Returns whether every subscriber must accept the topic of this subject: it is not empty, has no wildcards
- * and passes codec_mqtt_text_is_portable. A subject with slashes has a topic only if that leads back to it.
- */
+/* Returns whether the topic of this subject is valid in a PUBLISH: a string, not empty, without wildcards. A
+ * subject with slashes has a topic only if that leads back to it. */
 bool mqtt_has_topic(slice subject);
+
+/* Returns whether the text is a valid MQTT string: at most 65,535 bytes of UTF-8 without NUL. */
+bool mqtt_is_string(slice text);
 
 /* Returns "foo" for "foo.>", since MQTT's "foo/#" matches "foo" too. Empty: the subject has no such parent.
  */

@@ -5,7 +5,6 @@
 #include <midge/fabric.h>
 #include <midge/headers.h>
 #include <midge/json.h>
-#include <midge/topic.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -592,7 +591,7 @@ void mqtt_on_publish(struct client *c, const struct codec_mqtt_publish *p)
     slice subject = out == NULL ? SLICE_EMPTY : slice_make(out, mqtt_subject_of(topic, false, out));
     if (out == NULL)
         mqtt_fail(c, "out of memory");
-    else if (subject.len == 0 || !codec_mqtt_text_is_portable(topic))
+    else if (subject.len == 0)
         mqtt_fail_for(c, MQTT_BAD_TOPIC, "character not supported for MQTT topics");
     else
         take_publish(c, p, subject);

@@ -8,7 +8,6 @@
 #include "mqtt/retained/sync.h"
 #include "mqtt/publish/publish.h"
 
-#include <midge/topic.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -16,9 +15,7 @@ struct mqtt_will *mqtt_will_new(struct client *c, const struct codec_mqtt_connec
 {
     struct codec_mqtt_property delay;
     uint8_t *text = malloc(MQTT_SUBJECT_ROOM(p->will_topic.len));
-    slice said = text == NULL || !codec_mqtt_text_is_portable(p->will_topic)
-                     ? SLICE_EMPTY
-                     : slice_make(text, mqtt_subject_of(p->will_topic, false, text));
+    slice said = text == NULL ? SLICE_EMPTY : slice_make(text, mqtt_subject_of(p->will_topic, false, text));
     slice subject =
         said.len == 0 || client_settings(c->host)->hardening.map_wills ? said : client_map_subject(c, said);
     struct mqtt_will *w =

@@ -79,7 +79,8 @@ static void test_properties(void)
     CU_ASSERT_TRUE(mqtt_has_expired(block, 11000));
     mqtt_properties_write(block, SLICE_EMPTY, true, 9500, &out);
     static const char want[] = "\x08\0\x03r/t\x26\0\x01k\0\x01v\x26\0\x02"
-                               "a:\0\x01x\x09\0\x02\x01\x02\x02\0\0\0\x02"; /* without the line break */
+                               "a:\0\x01x\x26\0\x01n\0\x03"
+                               "1\r\n\x09\0\x02\x01\x02\x02\0\0\0\x02";
     CU_ASSERT_TRUE(slice_eq(codec_out_slice(&out), slice_make(want, sizeof want - 1)));
     free(lines.ptr);
     free(reply.ptr);
@@ -111,8 +112,7 @@ static void check_arrives(slice lines, bool stored, slice want)
     free(out.ptr);
 }
 
-/* Every user property with portable text arrives unchanged, none steers a shared stream, and only harmless
- * ones act live. */
+/* Every user property arrives unchanged, none steers a shared stream, and only harmless ones act live. */
 static void test_user_properties(void)
 {
     static const struct {
@@ -125,11 +125,11 @@ static void test_user_properties(void)
                {"Nats-Trace-Dest", "not", false},
                {"Nats-Trace-Hop", "1", false},
                {"Nats-Request-Info", "{}", false},
-               {"Nats-X", " 1", false},
+               {"Nats-X", "1\r\nNats-Y:2", false},
                {"Nmqtt-Pub", "2", false},
                {"", "", false},
                {"a b", " c ", false},
-               {"gr\xc3\xb6n", "x", false}};
+               {"gr\xc3\xb6n", "\t", false}};
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
         const struct codec_mqtt_property p = {.id = CODEC_MQTT_USER_PROPERTY,
                                               .value = CODEC_MQTT_PAIR,
@@ -157,28 +157,7 @@ static void test_foreign_headers(void)
     check_arrives(SLICE_LIT("Nmqtt-Format:1\r\nNmqtt-Format:1\r\n"), false, SLICE_LIT("\x01\x01"));
 }
 
-/* libmosquitto closes its connection for such text. A line break must not add a header either. */
-static void test_control_characters_are_left_out(void)
-{
-    check_arrives(
-        SLICE_LIT(
-            "a:x\ty\r\nb:\xc2\x85\r\nc:\xef\xbf\xbe\r\nNmqtt-Property:bg==,MQ0K\r\nNmqtt-Property:AQ==,\r\n"
-            "Nmqtt-Content-Type:x\x7f\r\nNmqtt-Content-Type64:Cg==\r\nNmqtt-Reply:r/09\r\nk:v\r\n"),
-        false, SLICE_LIT("\x26\0\x01k\0\x01v"));
-    struct codec_out lines = {.grow = grow}, live = {.grow = grow};
-    mqtt_properties_read(SLICE_LIT("\x26\0\x06Nats-X\0\x0b"
-                                   "1\r\nNats-Y:2"),
-                         0, &lines, NULL);
-    mqtt_properties_expose(codec_out_slice(&lines), only_own, NULL, &live);
-    CU_ASSERT_TRUE(has_text(&live, "Nmqtt-Property:") && !has_text(&live, "ats-"));
-    free(lines.ptr);
-    free(live.ptr);
-}
-
-static const struct unit_test tests[] = {UNIT_TEST(test_control_characters_are_left_out),
-                                         UNIT_TEST(test_user_properties),
-                                         UNIT_TEST(test_foreign_headers),
-                                         UNIT_TEST(test_sparkplug_subjects),
-                                         UNIT_TEST(test_deaths),
+static const struct unit_test tests[] = {UNIT_TEST(test_user_properties), UNIT_TEST(test_foreign_headers),
+                                         UNIT_TEST(test_sparkplug_subjects), UNIT_TEST(test_deaths),
                                          UNIT_TEST(test_properties)};
 UNIT_MAIN("mqtt texts", tests)
