@@ -7,6 +7,7 @@
 #include "server/cli/question.h"
 #include "server/cli/secret.h"
 #include "server/cli/settings.h"
+#include "server/cli/url_login.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -125,13 +126,71 @@ static slice with_member(slice context, const struct member *m, const char *text
     return json_set(context, m->key, json_of_text(slice_str(text)));
 }
 
+static bool is_set(const char *flag)
+{
+    return slice_str(flag_text(flag)).len > 0;
+}
+
+static struct url_login login_in_url(slice context)
+{
+    return url_login_first(json_get_text(context, "url"));
+}
+
+static slice without_login_in_url(slice context)
+{
+    return login_in_url(context).user.len == 0
+               ? context
+               : json_set(context, "url",
+                          json_of_text(url_login_remove(json_get_text(context, "url"), false)));
+}
+
+/* Returns the context with the login of its URL as members. That login wins over those members. */
+static slice with_login_from_url(slice context)
+{
+    const struct url_login login = login_in_url(context);
+    if (login.user.len > 0)
+        context = json_set(context, "user", json_of_text(login.user));
+    if (login.password.len > 0)
+        context = json_set(context, "password", json_of_text(login.password));
+    return without_login_in_url(context);
+}
+
+/* Removes the members that a login on the command line replaces, by the rules of settings.h. */
+static slice without_old_login(slice context)
+{
+    const struct url_login in_url = url_login_first(slice_str(flag_text("server")));
+    const struct {
+        bool applies;
+        const char *keys;
+    } rules[] = {
+        {is_set("user") || in_url.password.len > 0, "token token_file creds nkey user_jwt user_seed"},
+        {is_set("token") || is_set("token-file") || in_url.user.len > 0, "user password token token_file"},
+        {is_set("creds") || is_set("nkey") || is_set("jwt") || is_set("seed"),
+         "user password token token_file creds"},
+        {is_set("creds"), "user_jwt"},
+        {is_set("creds") || is_set("nkey") || is_set("seed"), "nkey user_seed"},
+    };
+    for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++) {
+        for (slice keys = slice_str(rules[i].keys); rules[i].applies && keys.len > 0;)
+            context = json_set(context, cli_str(cli_split(&keys, ' ')), SLICE_EMPTY);
+        context = rules[i].applies ? without_login_in_url(context) : context;
+    }
+    return context;
+}
+
 static slice with_options(slice context)
 {
     for (slice rest = slice_str(flag_text("server"));
          rest.len > 0 && !slice_starts(rest, SLICE_LIT("env://"));)
         dial_parse_url(cli_split(&rest, ','));
+    context = without_old_login(context);
     for (const struct member *m = members; m < members + MEMBERS; m++)
         context = flag_given(m->flag) ? with_member(context, m, flag_text(m->flag)) : context;
+    if (is_set("user") || is_set("token") || is_set("token-file"))
+        context = without_login_in_url(context);
+    if (is_set("password"))
+        context = json_set(with_login_from_url(context), "password",
+                           json_of_text(slice_str(flag_text("password"))));
     if (flag_given("tlsfirst"))
         context = json_set(context, "tls_first", slice_str(flag_on("tlsfirst") ? "true" : "false"));
     return context;
@@ -160,17 +219,28 @@ static bool takes_variable(slice context, const struct member *m)
 
 static slice with_variables(slice given)
 {
-    slice context = given;
+    slice context = given, in_use = with_login_from_url(given);
     for (const struct member *m = members; m < members + MEMBERS; m++) {
-        if (flag_given(m->flag) || agrees(given, m->key, m->variable))
+        bool is_url = strcmp(m->key, "url") == 0;
+        if (flag_given(m->flag) || agrees(is_url ? given : in_use, m->key, m->variable))
             continue;
-        if (takes_variable(given, m))
-            context = with_member(context, m, settings_variable(m->variable));
-        else
+        if (!takes_variable(in_use, m)) {
             cli_note("%s is not saved, because the context has another %s; --%s changes it", m->variable,
-                     strcmp(m->key, "url") == 0 ? "server" : "login", m->flag);
+                     is_url ? "server" : "login", m->flag);
+            continue;
+        }
+        if (strcmp(m->key, "password") == 0 && json_get_text(context, "user").len == 0)
+            context = with_login_from_url(context);
+        context = with_member(context, m, settings_variable(m->variable));
     }
-    return context;
+    if (json_get_text(given, "url").len > 0)
+        return context;
+    /* As in any command, another user or a token replaces the login in NATS_URL. */
+    if (slice_eq(login_in_url(context).user, json_get_text(context, "user")) &&
+        json_get_text(context, "password").len == 0)
+        context = with_login_from_url(context);
+    bool has_own = json_get_text(context, "user").len + json_get_text(context, "token").len > 0;
+    return has_own ? without_login_in_url(context) : context;
 }
 
 static void store(const char *name, slice context)
@@ -265,6 +335,7 @@ static void run_info(void)
         json_print(context);
         return;
     }
+    context = with_login_from_url(context);
     output_line("Context %s%s", name, is_selected(name) ? " (selected)" : "");
     for (size_t i = 0; i < MEMBERS; i++) {
         slice value = json_get_text(context, members[i].key);

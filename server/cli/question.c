@@ -28,7 +28,8 @@ static slice account_of_login(void)
     slice name = json_get_text(user, json_get(user, "account_name").len > 0 ? "account_name" : "account");
     if (name.len > 0)
         return cli_format("account %.*s", CLI_S(name));
-    if (s->user != NULL && s->password != NULL) /* A user without a password is a token. */
+    /* A user without a password is a token. A login that is left in a URL is the one in use. */
+    if (s->user != NULL && s->password != NULL && strchr(s->urls, '@') == NULL)
         return cli_format("the account of user %s", s->user);
     return SLICE_LIT("an account that the server does not name");
 }

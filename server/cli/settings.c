@@ -3,6 +3,7 @@
 #include "server/cli/json.h"
 #include "server/cli/secret.h"
 #include "server/cli/table.h"
+#include "server/cli/url_login.h"
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -41,8 +42,10 @@ const char *settings_name_in(const char *file)
 const char *settings_context_name(void)
 {
     const char *name = given("context", "NATS_CONTEXT");
-    if (flag_on("no-context") || (name != NULL && name[0] == '\0'))
+    if (flag_on("no-context"))
         return NULL;
+    if (name != NULL && name[0] == '\0') /* as from an unset variable in a script */
+        cli_fail(CLI_USAGE, "--context needs a name; --no-context uses none");
     return name != NULL ? name : settings_name_in("context.txt");
 }
 
@@ -151,10 +154,55 @@ static void read_login(struct settings *s, slice context)
         read_user_and_token(s, context);
 }
 
-/* Warns of the variables that take the command to another server or account than --context names. A password
- * that the context lacks only completes its login. */
+static bool context_has_any(slice context, slice keys)
+{
+    while (keys.len > 0) {
+        if (json_get_text(context, cli_str(cli_split(&keys, ' '))).len > 0)
+            return true;
+    }
+    return false;
+}
+
+/* Returns the URLs without the logins that options or variables replace. A variable does not replace a login
+ * in --server, which is an option. */
+static const char *without_replaced_logins(const struct settings *s, slice context)
+{
+    slice urls = slice_str(s->urls), user = url_login_first(urls).user;
+    const char *variable = settings_variable("NATS_USER");
+    bool is_saved = given("server", "NATS_URL") == NULL;
+    bool by_option = flag_given("user") || flag_given("token") || flag_given("token-file");
+    bool by_variable = !flag_given("server") && ((variable != NULL && !slice_eq_str(user, variable)) ||
+                                                 settings_variable("NATS_TOKEN") != NULL ||
+                                                 settings_variable("NATS_TOKEN_FILE") != NULL);
+    bool by_keys = is_saved && (given("creds", "NATS_CREDS") != NULL || given("nkey", "NATS_NKEY") != NULL ||
+                                given("jwt", "NATS_JWT") != NULL || given("seed", "NATS_SEED") != NULL);
+    /* `context add` cannot remove the old login from a URL that is a reference. */
+    bool by_context = is_saved && secret_is_reference(cli_str(json_get_text(context, "url"))) &&
+                      context_has_any(context, SLICE_LIT("user token token_file"));
+    if (user.len == 0)
+        return s->urls;
+    if (by_variable && !by_option && !is_saved)
+        cli_note("%s overrides the login in NATS_URL",
+                 variable != NULL ? "NATS_USER" : "the token's variable");
+    if (by_option || by_variable || by_keys || by_context)
+        return cli_str(url_login_remove(urls, false));
+    if (!flag_given("server") && settings_variable("NATS_PASSWORD") != NULL)
+        return cli_str(url_login_remove(urls, true));
+    return s->urls;
+}
+
+/* Warns of the variables that take the command to another server or account than the context has. Returns
+ * whether --context names such a context. A password that the context lacks only completes its login, and so
+ * does any server or login that a selected context lacks. */
 static bool note_overrides(const struct settings *s, slice context)
 {
+    const struct url_login in_url = url_login_first(json_get_text(context, "url"));
+    if (in_url.user.len > 0)
+        context = json_set(context, "user", json_of_text(in_url.user));
+    if (in_url.password.len > 0)
+        context = json_set(context, "password", json_of_text(in_url.password));
+    bool is_named = flag_given("context");
+    bool has_login = context_has_any(context, SLICE_LIT("user token token_file creds nkey user_jwt cert"));
     const struct {
         const char *flag, *variable, *key, *value;
     } all[] = {{"server", "NATS_URL", "url", s->urls},
@@ -171,8 +219,10 @@ static bool note_overrides(const struct settings *s, slice context)
     slice names = SLICE_EMPTY;
     size_t count = 0;
     bool server = false;
-    for (size_t i = 0; i < sizeof all / sizeof all[0] && flag_given("context") && context.len > 0; i++) {
+    for (size_t i = 0; i < sizeof all / sizeof all[0] && context.len > 0; i++) {
         slice saved = json_get_text(context, all[i].key);
+        if (!is_named && (i == 0 ? saved.len == 0 : !has_login))
+            continue;
         if (all[i].value == NULL || flag_given(all[i].flag) || settings_variable(all[i].variable) == NULL ||
             slice_eq_str(saved, all[i].value) || slice_eq(saved, cli_format("env://%s", all[i].variable)))
             continue;
@@ -184,8 +234,8 @@ static bool note_overrides(const struct settings *s, slice context)
                  !server      ? "login"
                  : count == 1 ? "server"
                               : "server and the login",
-                 flag_text("context"));
-    return count > 0;
+                 settings_context_name());
+    return count > 0 && is_named;
 }
 
 static void read_prefixes(struct settings *s, slice context)
@@ -225,6 +275,7 @@ const struct settings *settings_get(void)
         cli_fail(CLI_USAGE, "the timeout must be above 0");
     s.urls = setting("server", "NATS_URL", context, "url");
     s.overrides_context = note_overrides(&s, context);
+    s.urls = without_replaced_logins(&s, context);
     if (settings_variable("NATS_SOCKS_PROXY") != NULL)
         cli_note("warning: midge does not support NATS_SOCKS_PROXY, and connects directly");
     if (s.urls == NULL)

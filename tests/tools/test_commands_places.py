@@ -2,6 +2,7 @@
 """test_commands_places.py BUILD: a command knows where it acts, and reads contexts as the `nats` tool does."""
 import base64
 import json
+import re
 import socket
 import sys
 
@@ -39,6 +40,36 @@ def test_an_overridden_context_is_named_and_asked_about(p):
     assert "Purged 1 messages" in in_script.stdout and note in in_script.stderr
     p.env["NATS_SOCKS_PROXY"] = f"127.0.0.1:{p.port()}"
     assert "NATS_SOCKS_PROXY" in attempt(p, "rtt").stderr
+
+
+def test_a_login_in_a_url_is_overridden_and_replaced(p):
+    url = f"127.0.0.1:{p.serve(ACCOUNTS)[1]}"
+    del p.env["NATS_URL"]
+    in_url, staging = f"nats://prod:p@{url}", {"NATS_USER": "staging", "NATS_PASSWORD": "s"}
+
+    def account(*options, **env):
+        return json.loads(p.run(*options, "account", "info", "--json", env=env))["user"]["account"]
+
+    p.run("context", "add", "prod", "-s", in_url, env=staging)
+    assert p.json("context", "info", "prod") == {"url": in_url} and account("--context", "prod") == "PROD"
+    assert account("--context", "prod", **staging) == account(NATS_URL=in_url, **staging) == "STAGING"
+    assert account("-s", in_url, **staging) == account("--context", "prod", NATS_USER="prod") == "PROD"
+    assert re.search(r"User: +prod\n.*Password: +\(hidden\)", p.run("context", "info", "prod"))
+    p.run("context", "copy", "prod", "c", "--user", "staging", "--password", "s")
+    assert p.json("context", "info", "c") == {"url": f"nats://{url}", "user": "staging", "password": "s"}
+    p.run("context", "add", "c", "-s", in_url)
+    assert p.json("context", "info", "c") == {"url": in_url}
+    p.run("context", "add", "c", "--password", "new")
+    assert p.json("context", "info", "c") == {"url": f"nats://{url}", "user": "prod", "password": "new"}
+    p.run("context", "add", "c", "--seed", SEED)
+    assert p.json("context", "info", "c") == {"url": f"nats://{url}", "user_seed": SEED}
+    p.run("context", "add", "c", "--user", "staging", "--password", "s")
+    p.run("context", "add", "d", env={"NATS_URL": in_url, **staging})
+    assert account("--context", "c") == account("--context", "d") == "STAGING"
+    p.run("context", "select", "c")
+    p.env["NATS_URL"] = url
+    assert "NATS_URL overrides the server of the context c" in attempt(p, "rtt").stderr
+    assert "--no-context" in p.run("--context", "", "rtt", code=USAGE)
 
 
 def test_references_are_resolved_and_never_shown(p):
