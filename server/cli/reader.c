@@ -52,11 +52,12 @@ static void check_position(struct reader *r)
 /* Returns the number of messages that the new consumer has to deliver. */
 static int64_t create_consumer(struct reader *r)
 {
-    slice config =
-        cli_format("{\"ack_policy\":\"none\",\"mem_storage\":true,\"num_replicas\":1,\"headers_only\":%s,"
-                   "\"inactive_threshold\":%lld,\"deliver_policy\":\"%s\"}",
-                   r->o->headers_only ? "true" : "false", (long long)INACTIVE,
-                   r->next > 0 ? "by_start_sequence" : r->policy);
+    /* Without num_replicas, a server gives such a consumer one replica. On an interest stream it gives it the
+     * stream's replicas, and refuses any other number. */
+    slice config = cli_format("{\"ack_policy\":\"none\",\"mem_storage\":true,\"headers_only\":%s,"
+                              "\"inactive_threshold\":%lld,\"deliver_policy\":\"%s\"}",
+                              r->o->headers_only ? "true" : "false", (long long)INACTIVE,
+                              r->next > 0 ? "by_start_sequence" : r->policy);
     config = json_set(config, "filter_subject", json_of_text(r->o->filter));
     if (r->next > 0)
         config = json_set(config, "opt_start_seq", json_of_int((int64_t)r->next));

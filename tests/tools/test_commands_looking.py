@@ -98,6 +98,26 @@ def test_a_reader_follows_queues(p):
         assert reader.stdout.readline() == b"new\n" and reader.wait() == 0
 
 
+def test_a_reader_of_replicated_streams(p):
+    if p.program != MIDGE and "--all" not in sys.argv:  # The Go server's elections take seconds.
+        return
+    routes, monitor = [p.port() for _ in range(2)], p.port()
+    for i in range(2):
+        p.serve(f"jetstream {{ store_dir: n{i} }}\ncluster {{ name: c, listen: 127.0.0.1:{routes[i]}, routes: "
+                f"[nats://127.0.0.1:{routes[1 - i]}] }}" + f"\nhttp: 127.0.0.1:{monitor}" * i, f"n{i}")
+    p.run("health", f"http://127.0.0.1:{monitor}", "--wait", "60s")
+    for name, replicas in ("interest", 2), ("limits", 1):
+        p.run("stream", "add", name, "--retention", name, "--replicas", 2)
+        p.run("consumer", "add", name, "C")
+        p.run("pub", "-J", name, "m")
+        assert p.run("sub", "--stream", name, "-rT") == "m\n"
+        assert p.json("stream", "info", name)["state"]["messages"] == 1
+        before = set(p.json("consumer", "ls", name))
+        assert p.start("sub", "--stream", name, "-r", ready=False).stdout.readline() == b"m\n"
+        reader, = set(p.json("consumer", "ls", name)) - before
+        assert 1 + len(p.json("consumer", "info", name, reader)["cluster"].get("replicas", [])) == replicas
+
+
 def test_a_reader_without_gets(p):
     p.serve(ACCOUNTS)
     p.env.update(NATS_USER="app", NATS_PASSWORD="p")
