@@ -4,6 +4,7 @@
 #include "server/cli/api.h"
 #include "server/cli/commands.h"
 #include "server/cli/files.h"
+#include "server/cli/interrupt.h"
 #include "server/cli/json.h"
 #include "server/cli/output.h"
 #include "server/cli/replaced.h"
@@ -72,7 +73,7 @@ static slice failed_streams(void)
 static void print_step(size_t step, struct account_streams all, const struct account_stream *s, slice result)
 {
     output_line("[%zu/%zu] %s: %.*s", step, all.count, s->name, CLI_S(result));
-    output_flush();
+    interrupt_flush_output();
 }
 
 static slice describe(struct backup_totals t)

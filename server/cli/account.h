@@ -48,6 +48,8 @@ bool account_skips(slice name);
  * each stream has a *record* with the backup's time, the checksums of its files, and the name of the next
  * stream in a ring. */
 
+/* Fails if the directory is an account's backup or one of its streams, or would be created in one. */
+void account_files_refuse_inside(const char *directory);
 /* Locks the directory, and asks before an earlier backup is to be replaced. Returns the directory for the new
  * streams. */
 const char *account_files_begin(const char *directory);

@@ -134,6 +134,40 @@ static void refuse_stream_backup(const char *directory)
         cli_fail(CLI_FAILED, "%s has the backup of one stream, which is for `midge stream`", directory);
 }
 
+static bool is_stream_of_account(const char *directory)
+{
+    return access(path_in(directory, RECORD), F_OK) == 0 &&
+           access(path_in(directory, BACKUP_METADATA), F_OK) == 0;
+}
+
+/* Returns whether midge has written an account's backup to the directory, which may hold anything. */
+static bool has_account_backup(const char *directory)
+{
+    if (access(path_in(directory, "."), R_OK) != 0)
+        return false;
+    for (const char **name = directory_list(directory); *name != NULL; name++) {
+        if (strcmp(*name, COMPLETE) == 0 || strcmp(*name, MOVING) == 0 ||
+            is_stream_of_account(path_in(directory, *name)))
+            return true;
+    }
+    return false;
+}
+
+void account_files_refuse_inside(const char *directory)
+{
+    const char *existing = directory;
+    while (existing[0] != '\0' && access(existing, F_OK) != 0) {
+        const char *slash = strrchr(existing, '/');
+        existing = slash == NULL ? "" : cli_str(slice_make(existing, (size_t)(slash - existing)));
+    }
+    existing = existing[0] != '\0' ? existing : directory[0] == '/' ? "/" : ".";
+    if (has_account_backup(existing) || is_stream_of_account(existing))
+        cli_fail(
+            CLI_FAILED,
+            "%s belongs to the backup of an account, which this would make unusable: use another directory",
+            directory);
+}
+
 const char *account_files_begin(const char *directory)
 {
     const char *writing = path_in(directory, WRITING);

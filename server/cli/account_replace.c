@@ -2,6 +2,7 @@
 #include "server/cli/account.h"
 
 #include "server/cli/api.h"
+#include "server/cli/interrupt.h"
 #include "server/cli/json.h"
 #include "server/cli/output.h"
 #include "server/cli/question.h"
@@ -109,7 +110,7 @@ bool account_delete_existing(struct account_streams all, const char *directory)
         cli_add_to_failure(
             replaced_are_kept() ? NULL : "streams have been deleted, so remove the cause and restore again");
         output_line("Deleted stream %s", s->name);
-        output_flush();
+        interrupt_flush_output();
         s->info = SLICE_EMPTY;
     }
     return true;

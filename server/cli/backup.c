@@ -3,6 +3,7 @@
 
 #include "base/make_path.h"
 #include "jetstream/config/tier_settings.h"
+#include "server/cli/account.h"
 #include "server/cli/api.h"
 #include "server/cli/backup_earlier.h"
 #include "server/cli/commands.h"
@@ -319,6 +320,7 @@ struct backup_totals backup_save(slice stream, const char *directory, bool wants
 void run_backup(void)
 {
     const char *name = operand_name(0, "stream"), *directory = operand(1);
+    account_files_refuse_inside(directory);
     /* A mistyped name creates no directory. */
     api_call(cli_format("stream %s", name), cli_format("STREAM.INFO.%s", name), SLICE_EMPTY);
     path_check(make_path(directory, 0700), "create", directory);

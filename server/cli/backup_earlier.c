@@ -39,24 +39,56 @@ static enum store_rc note_consumer(void *names, slice name, slice json)
     return STORE_OK;
 }
 
+/* Feeds the reader until *enough is set, or with NULL until the first message. Stops at damage. Frees the
+ * reader. Returns whether the archive has the form that lists its consumers and messages. */
+static bool read_archive(const char *archive, struct backup_reader *reader, const bool *enough)
+{
+    static uint8_t bytes[READ_SIZE];
+    FILE *f = path_exists(archive) ? fopen(archive, "rbe") : NULL;
+    if (f == NULL)
+        return false;
+    for (size_t n; (enough != NULL ? !*enough : reader->messages == 0) && reader->form != BACKUP_TAR &&
+                   (n = fread(bytes, 1, sizeof bytes, f)) > 0 &&
+                   backup_reader_feed(reader, slice_make(bytes, n)) == STORE_OK;) {
+    }
+    fclose(f);
+    bool is_listed = reader->form == BACKUP_ARCHIVE;
+    backup_reader_free(reader);
+    return is_listed;
+}
+
 /* Returns an object whose keys are the consumers that never expire. They precede the messages, so only the
  * beginning of the archive is read. A damaged archive has those before the damage. */
 static slice lasting_consumers(const char *archive)
 {
-    static uint8_t bytes[READ_SIZE];
     struct json_list names = json_list_new();
     struct backup_reader reader = {.sink = {.ctx = &names, .consumer = note_consumer}};
-    FILE *f = path_exists(archive) ? fopen(archive, "rbe") : NULL;
-    if (f == NULL)
-        return SLICE_EMPTY;
-    for (size_t n; reader.messages == 0 && reader.form != BACKUP_TAR &&
-                   (n = fread(bytes, 1, sizeof bytes, f)) > 0 &&
-                   backup_reader_feed(&reader, slice_make(bytes, n)) == STORE_OK;) {
-    }
-    fclose(f);
-    bool is_listed = reader.form == BACKUP_ARCHIVE;
-    backup_reader_free(&reader);
-    return is_listed ? json_list_end_object(&names) : SLICE_EMPTY;
+    return read_archive(archive, &reader, NULL) ? json_list_end_object(&names) : SLICE_EMPTY;
+}
+
+/* Compares the messages of a later archive with the end of an earlier backup. */
+struct comparison {
+    uint64_t last_seq;
+    int64_t last_time;
+    bool differs, is_done;
+};
+
+static enum store_rc compare_message(void *comparison, const struct store_msg *m)
+{
+    struct comparison *c = comparison;
+    if (m->seq <= c->last_seq) /* Only the nearest message counts, because a clock may have been set back. */
+        c->differs = m->seq == c->last_seq ? m->ts != c->last_time : m->ts > c->last_time;
+    c->is_done = m->seq >= c->last_seq;
+    return STORE_OK;
+}
+
+/* Returns whether the archive has a message under a sequence that the earlier state had given to another. */
+static bool reuses_sequences(slice earlier, const char *archive)
+{
+    struct comparison c = {.last_seq = (uint64_t)json_get_int(earlier, "last_seq"),
+                           .last_time = json_get_time(earlier, "last_ts")};
+    struct backup_reader reader = {.sink = {.ctx = &c, .message = compare_message}};
+    return c.last_time > 0 && read_archive(archive, &reader, &c.is_done) && c.differs;
 }
 
 /* Returns whether the later state has other messages under the same sequences, or ends earlier. A stream that
@@ -87,7 +119,8 @@ const char *backup_lacks(struct backup_files earlier, struct backup_files later)
         return NULL;
     if (!slice_eq(name, json_get_text(is, "config.name")))
         return cli_str(cli_format("stream %.*s", CLI_S(name)));
-    if (messages > 0 && has_other_history(json_get(was, "state"), json_get(is, "state")))
+    if (messages > 0 && (has_other_history(json_get(was, "state"), json_get(is, "state")) ||
+                         reuses_sequences(json_get(was, "state"), later.archive)))
         return cli_str(
             cli_format("the %lld messages that stream %.*s had before it was created again or set back",
                        messages, CLI_S(name)));

@@ -5,6 +5,7 @@
 #include <signal.h>
 
 static void (*pending_undo)(void);
+static bool is_undoing;
 static volatile sig_atomic_t caught;
 
 static void on_signal(int number)
@@ -29,14 +30,23 @@ void interrupt_undo(void)
 {
     void (*undo)(void) = pending_undo;
     pending_undo = NULL;
-    if (undo != NULL)
-        undo();
+    if (undo == NULL)
+        return;
+    is_undoing = true;
+    undo();
+    is_undoing = false;
+}
+
+void interrupt_flush_output(void)
+{
+    signal(SIGPIPE, SIG_IGN);
+    fflush(stdout);
 }
 
 void interrupt_check(void)
 {
     int number = caught;
-    if (number == 0)
+    if (number == 0 || is_undoing)
         return;
     caught = 0;
     output_progress_end();

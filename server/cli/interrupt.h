@@ -10,5 +10,8 @@ void interrupt_undo_with(void (*undo)(void));
 void interrupt_check(void);
 /* Runs that function, if it is set. cli_fail calls it. */
 void interrupt_undo(void);
+/* Flushes stdout between steps that must not be left half done. From now on a closed pipe or terminal does
+ * not end the process. The next output_flush reports the error, at the latest when the command ends. */
+void interrupt_flush_output(void);
 
 #endif

@@ -69,7 +69,8 @@ static void remove_copies(void)
 static void put_back(void)
 {
     bool all_old = true;
-    interrupt_undo_with(NULL); /* Another signal ends this at once. */
+    output_line("Putting the old streams back");
+    interrupt_flush_output();
     cli_add_to_failure(cli_str(
         cli_format("`midge account restore %s --replace` brings the old streams back", saved.directory)));
     connection_close(); /* It may be the cause, and a server gives up the restore of a client that has left.
@@ -94,7 +95,7 @@ static void put_back(void)
         s->backup.room_expected_until = cli_now() + BACKUP_USAGE_DELAY;
         output_line("Put stream %s back, with %lld messages", s->name,
                     (long long)backup_restore(&s->backup, s->config, true));
-        output_flush();
+        interrupt_flush_output();
     }
     if (all_old)
         remove_copies();
@@ -136,7 +137,7 @@ void replaced_save(struct account_streams all, const char *beside, bool puts_bac
     interrupt_check();
     cli_add_to_failure(NULL);
     output_line("Until the new streams work, the existing ones are saved in %s", saved.directory);
-    output_flush();
+    interrupt_flush_output();
     interrupt_undo_with(puts_back ? put_back : NULL);
 }
 

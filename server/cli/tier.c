@@ -5,6 +5,7 @@
 #include "jetstream/config/tier_settings.h"
 #include "server/cli/api.h"
 #include "server/cli/commands.h"
+#include "server/cli/interrupt.h"
 #include "server/cli/json.h"
 #include "server/cli/output.h"
 #include "server/cli/question.h"
@@ -838,7 +839,7 @@ static void remove_existing(struct choice c, const char *name, slice *consumers)
     output_line(
         "Deleted stream %s, but none of its objects. If the recovery fails, repeat it without --replace%s",
         name, is_restored ? ", and name the backup with --consumers" : "");
-    output_flush();
+    interrupt_flush_output();
 }
 
 static void warn_of_expiry(const struct checkpoint *c)

@@ -30,14 +30,16 @@ def payloads(p, name):
     return attempt(p, "stream", "view", name, "--raw").stdout.split()
 
 
-def interrupted(p, port, step, number, *args):
-    """Runs a command through a proxy, and signals it after its `step`th request has reached the server. Returns
-    whether the command got that far."""
+def interrupted(p, port, step, number, *args, at=b"PUB ", closes_output=False):
+    """Runs a command through a proxy, and signals it after its `step`th request with the text `at` has reached the
+    server. Returns whether the command got that far."""
     def forward(source, sink, count):
         with contextlib.suppress(OSError):
             while data := source.recv(1 << 16):
                 sink.sendall(data)
-                if count is not None and b"PUB " in data and next(count) == step:
+                if count is not None and at in data and next(count) == step:
+                    if closes_output:
+                        command.stdout.close()
                     command.send_signal(number)
                     reached.set()
             sink.shutdown(socket.SHUT_WR)
@@ -56,7 +58,8 @@ def interrupted(p, port, step, number, *args):
         threading.Thread(target=accept, daemon=True).start()
         command = p.start(*args, "-s", f"127.0.0.1:{listener.getsockname()[1]}", ready=False)
         started.set()
-        command.communicate()
+        command.wait() if closes_output else command.communicate()
+        command.stdout = None
         listener.shutdown(socket.SHUT_RDWR)
     return reached.is_set()
 
@@ -85,6 +88,20 @@ def test_a_restore_is_interrupted_at_each_request(p):
         for directory in saved:
             shutil.rmtree(directory)
     assert outcomes == {"old old", "", "new new"} and found == ["new"] * 2 and not saved
+
+
+def test_a_restore_outlives_the_reader_of_its_output(p):
+    """Ctrl-C also ends the `tee` of a pipeline, and `head` ends by itself."""
+    port = p.serve(JETSTREAM)[1]
+    for name in "ABC":
+        fill(p, name, "new")
+    p.run("account", "backup", "b")
+    for name in "ABC":
+        fill(p, name, "old")
+    restore = "account", "restore", "b", "--replace", "-f"
+    for number, options, left in (signal.SIGINT, [], "old"), (0, ["--no-keep"], "new"):
+        assert interrupted(p, port, 0, number, *restore, *options, at=b"STREAM.DELETE.", closes_output=True)
+        assert [payloads(p, name) for name in "ABC"] == [[left] * 2] * 3 and not list(p.dir.glob("midge-replaced-*"))
 
 
 def test_an_object_is_interrupted_at_each_request(p):
@@ -172,6 +189,37 @@ def test_a_backup_keeps_what_it_does_not_continue(p):
             assert run.returncode == 0 and (lacks in run.stderr if lacks else run.stderr == ""), (lacks, run)
             if lacks:
                 p.run("stream", "verify", run.stderr.split()[-1])
+
+
+def test_a_backup_is_kept_after_its_sequences_were_used_again(p):
+    p.serve(JETSTREAM)
+    fill(p, "S", "monday")
+    p.run("account", "backup", "monday")
+    commands = ["account", "backup", "account", "-f"], ["stream", "backup", "S", "stream", "-f"]
+    p.run("pub", "-Jq", "S", "tuesday", "--count", 2)
+    for command in commands:
+        p.run(*command)
+    for count, removed in (2, None), (4, 4):
+        p.run("account", "restore", "monday", "--replace", "-f")
+        p.run("pub", "-Jq", "S", "later", "--count", count)
+        if removed:
+            p.run("stream", "rmm", "S", removed, "-f")
+        for command in commands:
+            said = attempt(p, *command).stderr
+            assert "set back" in said and "with 4 messages" in p.run("stream", "verify", said.split()[-1]), said
+    p.run("account", "restore", "account", "--replace", "-f")
+    p.run("pub", "-J", "S", "continued")
+    assert [attempt(p, *command).stderr for command in commands] == ["", ""]
+
+
+def test_a_streams_backup_stays_out_of_an_accounts(p):
+    p.serve(JETSTREAM)
+    fill(p, "S", "m")
+    p.run("account", "backup", "all/b")
+    for directory in "all/b", "all/b/S", "all/b/new/", p.dir / "all/b/new/deeper":
+        assert "backup of an account" in p.run("stream", "backup", "S", directory, "-f", code=REFUSED)
+    p.run("stream", "backup", "S", "all/beside")
+    assert "intact" in p.run("account", "verify", "all/b")
 
 
 def repair(p, server, store, damage, *options):
