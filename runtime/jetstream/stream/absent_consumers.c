@@ -10,7 +10,8 @@
  * messages up to that restart for the consumer that replaces it.
  *
  * FACT_AWAITED: An interest stream was restored, and the consumers that it had at the backup are not all
- * back. It keeps the restored messages that match no consumer.
+ * back. It keeps the restored messages that no consumer takes. A new consumer with another deliver policy
+ * than `all` may skip them, so it does not count as one that is back.
  *
  * FACT_AWAITED with the name UNASSIGNED: A replicated interest stream was restored with these durables. Until
  * the meta group has assigned them, only the server that received the backup has them. Whichever replica
@@ -23,6 +24,26 @@
 
 /* ---- the digest of the consumers' filters ---- */
 
+static bool has_skipping_worker(const struct consumer_registry *m)
+{
+    for (size_t i = 0; i < m->count; i++) {
+        if (!consumer_is_copier(m->list[i]->config) && m->list[i]->config->deliver_policy != DELIVER_ALL)
+            return true;
+    }
+    return false;
+}
+
+/* Returns whether the consumers that a FACT_AWAITED describes are back. */
+static bool are_back(const struct stream *s, const struct fact *f)
+{
+    struct byte_reader r = byte_reader_of(f->value);
+    struct store_state st;
+    if (take_uv(&r) != s->consumer_registry.workers)
+        return false;
+    store_state(s->store, &st);
+    return st.first > take_uv(&r) || !has_skipping_worker(&s->consumer_registry);
+}
+
 void absent_note_workers(struct stream *s)
 {
     struct consumer_registry *m = &s->consumer_registry;
@@ -31,7 +52,7 @@ void absent_note_workers(struct stream *s)
     enum fact_kind kind = queue ? FACT_WORKERS : FACT_AWAITED;
     const struct fact *f = facts_get(&s->facts, kind, SLICE_EMPTY);
     bool same = (f != NULL ? fact_number(f) : 0) == m->workers;
-    bool outdated = queue ? m->copiers > 0 && !same : f != NULL && same;
+    bool outdated = queue ? m->copiers > 0 && !same : f != NULL && are_back(s, f);
     if (!s->leads || !outdated) {
         m->proposed_workers = 0;
     } else if (m->proposed_workers != m->workers + 1 &&
@@ -56,6 +77,9 @@ void absent_write_awaited(const struct stream *s, struct byte_buf *facts)
     uint64_t workers = f != NULL ? fact_number(f) : s->consumer_registry.workers;
     if (s->config.retention != RETENTION_INTEREST || workers == 0)
         return;
+    /* A restore must not take the present consumers for the awaited ones (forget_restored). */
+    if (f != NULL && workers == s->consumer_registry.workers && !are_back(s, f))
+        workers++;
     size_t n = put_uv(room, workers);
     n += put_uv(room + n, stream_last(s));
     fact_write(facts, &(struct fact){FACT_AWAITED, SLICE_EMPTY, slice_make(room, n), 0});
@@ -67,7 +91,17 @@ bool absent_awaited_may_need(const struct stream *s, uint64_t seq)
     if (f == NULL)
         return false;
     struct byte_reader r = byte_reader_of(f->value);
-    return take_uv(&r) != s->consumer_registry.workers && seq <= take_uv(&r);
+    (void)take_uv(&r);
+    return seq <= take_uv(&r) && !are_back(s, f);
+}
+
+/* Consumers that come with the backup have their positions, so they are back whatever their deliver policy.
+ * Returns false on allocation failure. */
+static bool forget_restored(struct stream *s)
+{
+    const struct fact *f = facts_get(&s->facts, FACT_AWAITED, SLICE_EMPTY);
+    return f == NULL || fact_number(f) != s->consumer_registry.workers || are_back(s, f) ||
+           history_set(s, &(struct fact){FACT_AWAITED, SLICE_EMPTY, SLICE_EMPTY, stream_last(s)});
 }
 
 /* ---- the durables of a restored stream. The value of the fact is their names, each after its length. ----
@@ -88,7 +122,7 @@ bool stream_await_assignments(struct stream *s)
         }
     }
     /* The backup may have the fact of an earlier restore, which an empty value erases. */
-    bool ok = !names.failed &&
+    bool ok = !names.failed && forget_restored(s) &&
               ((names.len == 0 && facts_get(&s->facts, FACT_AWAITED, UNASSIGNED) == NULL) ||
                history_set(s, &(struct fact){FACT_AWAITED, UNASSIGNED, buf_view(&names), stream_last(s)}));
     buf_free(&names);

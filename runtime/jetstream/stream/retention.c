@@ -20,6 +20,7 @@ struct need {
     uint64_t seq;
     bool consumed; /* a consumer has settled the message; otherwise only its position is known */
     bool matched, matched_worker;
+    bool taken;    /* a worker that matches has not skipped the message at its start */
     bool unproven; /* a sweep could not tell by the positions that the message was acknowledged */
 };
 
@@ -51,6 +52,14 @@ static bool began_after(const struct stream_consumer *m, uint64_t seq)
            seq <= s->skipped_through && s->filters == m->filter_digest && !m->ops->needs(m->consumer, seq);
 }
 
+/* Returns whether a worker cannot have skipped the message at its start. Without a mirror or source, an ack
+ * shows that a worker has had it. */
+static bool takes(const struct stream_consumer *m, const struct need *n)
+{
+    return m->config->deliver_policy == DELIVER_ALL ||
+           (n->consumed && n->stream->consumer_registry.copiers == 0);
+}
+
 static bool does_not_need(void *ctx, void *who)
 {
     struct need *n = ctx;
@@ -61,6 +70,7 @@ static bool does_not_need(void *ctx, void *who)
         return true;
     n->matched = true;
     n->matched_worker |= !consumer_is_copier(m->config);
+    n->taken |= !consumer_is_copier(m->config) && takes(m, n);
     if (n->holder != NULL && n->holder->overrules(n->holder, m->config->durable_name, n->seq))
         return true;
     if (m->ops->state != NULL &&
@@ -100,7 +110,7 @@ static bool is_needed(struct stream *s, uint64_t seq, slice subject, bool consum
         buf_u64(&s->consumer_registry.unproven, seq);
     if (s->config.retention == RETENTION_WORKQUEUE)
         return !consumed && (!n.matched || (!n.matched_worker && absent_worker_may_need(s, seq)));
-    if (!n.matched_worker && absent_awaited_may_need(s, seq))
+    if (!n.taken && absent_awaited_may_need(s, seq))
         return true;
     return awaits_dead_letter(&s->consumer_registry, seq) ||
            (!consumed && absent_consumer_may_need(s, seq, subject));

@@ -225,6 +225,56 @@ static void an_interest_stream_waits_for_its_consumers(void)
     }
 }
 
+static void create_unfiltered(const char *name, const char *policy)
+{
+    request(text_of(API "CONSUMER.CREATE.S.%s", name),
+            text_of("{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"%s\",\"deliver_policy\":\"%s\"}}",
+                    name, policy),
+            "num_pending");
+}
+
+static void a_consumer_that_skips_the_backlog_leaves_it(void)
+{
+    for (unsigned seed = 1; seed <= 6; seed++) {
+        begin(seed);
+        configure("CREATE", "S", "\"subjects\":[\"s.>\"]," INTEREST);
+        create_unfiltered("OLD", "all");
+        publish();
+        back_up(w.backups, false);
+        restore(w.backups);
+        create_unfiltered("LATE", "new");
+        expect("S", w.origin);
+        request("s.late", "late", "\"seq\"");
+        request(API "CONSUMER.MSG.NEXT.S.LATE", "1", "late");
+        restart();
+        expect("S", w.origin);
+        if (seed % 2 == 0) {
+            back_up(w.backups, true);
+            restore(w.backups);
+            expect("S", w.origin);
+        }
+        create_unfiltered("OLD", "all");
+        CU_ASSERT(strstr(w.rig.reply, text_of("\"num_pending\":%u", w.published)) != NULL);
+        end();
+    }
+}
+
+static void a_restored_consumer_is_back_whatever_its_start(void)
+{
+    for (unsigned seed = 2; seed <= 3; seed++) {
+        begin(seed);
+        configure("CREATE", "S", "\"subjects\":[\"s.>\"]," INTEREST);
+        create_unfiltered("LATE", "new");
+        publish();
+        back_up(w.backups, true);
+        restore(w.backups);
+        expect("S", w.origin);
+        request(API "CONSUMER.DELETE.S.LATE", "", "success");
+        expect("S", 0);
+        end();
+    }
+}
+
 static void a_restore_without_consumers_warns(void)
 {
     static char log[1 << 14];
@@ -245,6 +295,8 @@ static void a_restore_without_consumers_warns(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(a_restore_without_consumers_warns),
+    UNIT_TEST(a_consumer_that_skips_the_backlog_leaves_it),
+    UNIT_TEST(a_restored_consumer_is_back_whatever_its_start),
     UNIT_TEST(a_source_copies_each_message_once),
     UNIT_TEST(an_older_stream_brings_its_backlog_back),
     UNIT_TEST(an_interest_stream_waits_for_its_consumers),
