@@ -12,6 +12,7 @@
 #include "server/cli/json.h"
 #include "server/cli/output.h"
 #include "server/cli/question.h"
+#include "server/cli/stream_change.h"
 #include "store/backup_read.h"
 #include "store/backup_tar.h"
 
@@ -512,7 +513,13 @@ int64_t backup_restore(const struct stream_backup *b, slice config, bool waits)
         await_consumers(b, name);
     if (has_tier(b->config))
         point_to_tier(b);
-    return json_get_int(info, "state.messages");
+    int64_t messages = json_get_int(info, "state.messages");
+    if (messages < b->totals.messages)
+        cli_note(
+            "warning: %.*s has only %lld of the backup's %lld messages; check its limits, such as max_age, "
+            "and its retention",
+            CLI_S(what), (long long)messages, (long long)b->totals.messages);
+    return messages;
 }
 
 void backup_restore_bytes(slice config, slice archive, slice what)
@@ -529,6 +536,7 @@ void run_restore(void)
     if (name.len == 0)
         cli_fail(CLI_FAILED, "%s names no stream", flag_text("config"));
     backup_check(&b);
+    stream_confirm_creation("restore", cli_format("stream %.*s", CLI_S(name)), config);
     output_line("Restored stream %.*s with %lld messages", CLI_S(name),
                 (long long)backup_restore(&b, config, false));
 }

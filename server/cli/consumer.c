@@ -523,9 +523,26 @@ static void run_release(void)
     output_line("Messages released by %s > %s: %lld", operand(0), operand(1), (long long)released);
 }
 
+/* Returns the end of the question before a deletion. It is empty unless the stream has interest retention. */
+static slice removed_with_consumer(void)
+{
+    slice info =
+        question_is_skipped()
+            ? SLICE_EMPTY
+            : api_optional(api_subject(cli_format("STREAM.INFO.%s", operand_name(0, "stream"))), SLICE_EMPTY);
+    long long messages = json_get_int(info, "state.messages");
+    if (!slice_eq_str(json_get_text(info, "config.retention"), "interest"))
+        return SLICE_EMPTY;
+    if (json_get_int(info, "state.consumer_count") != 1)
+        return SLICE_LIT(", and remove the messages of its interest stream that no other consumer needs");
+    return cli_format(", the last one of an interest stream, and remove the stream's %lld messages",
+                      messages);
+}
+
 static void run_rm(void)
 {
-    question_confirm("delete %.*s", CLI_S(named()));
+    slice what = named(), removed = removed_with_consumer();
+    question_confirm("delete %.*s%.*s", CLI_S(what), CLI_S(removed));
     call("DELETE", SLICE_EMPTY);
     output_line("Consumer %s > %s was deleted", operand(0), operand(1));
 }

@@ -261,18 +261,49 @@ static void run_add(void)
     print_result(stream_create(named(name), with_name(config, name)), "created");
 }
 
+/* Returns what a copy inherits. --source and --mirror replace the ways in which the original gets messages.
+ */
+static slice inherited_config(slice original)
+{
+    slice config = json_set(original, "metadata." TIER_RECOVER_KEY, SLICE_EMPTY);
+    if (!flag_given("source") && (!flag_given("mirror") || flag_text("mirror")[0] == '\0'))
+        return config;
+    config = json_set(config, flag_given("source") ? "mirror" : "sources", SLICE_EMPTY);
+    return json_set(config, "subjects", SLICE_EMPTY);
+}
+
+static void warn_of_inherited_denials(const char *name, slice config)
+{
+    static const char *const denials[][2] = {{"deny_delete", "deny-delete"}, {"deny_purge", "deny-purge"}};
+    for (size_t i = 0; i < sizeof denials / sizeof denials[0]; i++) {
+        if (json_get_bool(config, denials[i][0]) && !flag_given(denials[i][1]) && !flag_given("config"))
+            cli_note("warning: stream %s inherits %s, which cannot be turned off; --no-%s creates it without",
+                     name, denials[i][0], denials[i][1]);
+    }
+}
+
 /* A stream cannot be created sealed, and two streams cannot share a subject. */
 static void run_copy(void)
 {
     const char *from = operand_name(0, "stream"), *name = operand_name(1, "stream");
     slice original = json_set(json_get(info_of(from), "config"), "sealed", SLICE_EMPTY);
-    slice config =
-        with_flags(config_from_file(json_set(original, "metadata." TIER_RECOVER_KEY, SLICE_EMPTY)));
+    slice config = with_flags(config_from_file(inherited_config(original)));
+    bool copies = json_item_count(json_get(config, "sources")) > 0 || json_get(config, "mirror").len > 0;
     if (json_item_count(json_get(config, "subjects")) > 0 &&
         slice_eq(json_get(config, "subjects"), json_get(original, "subjects")))
         cli_fail(CLI_USAGE, "stream %s keeps its subjects, so give the copy others with --subjects", from);
+    if (copies && json_get(config, "republish").len > 0 && !flag_given("republish-destination") &&
+        !flag_given("config")) {
+        cli_note(
+            "warning: stream %s does not inherit republish, which would publish each copied message again; "
+            "--republish-destination keeps it",
+            name);
+        config = json_set(config, "republish", SLICE_EMPTY);
+    }
+    warn_of_inherited_denials(name, config);
     print_result(stream_create(named(name), with_name(config, name)),
-                 "created, without messages or consumers");
+                 copies ? "created without consumers, and copies the messages of its origins"
+                        : "created, without messages or consumers");
 }
 
 static void run_info(void)
@@ -441,6 +472,16 @@ static const char *its_messages(const char *name)
                : cli_str(cli_format("its %lld messages", (long long)json_get_int(info, "state.messages")));
 }
 
+/* Returns a text such as " on subject a.b except the last 5", or an empty one if the purge takes all. */
+static const char *purge_selection(slice request)
+{
+    slice subject = json_get_text(request, "filter"), seq = json_get(request, "seq"),
+          keep = json_get(request, "keep");
+    return cli_str(cli_format("%s%.*s%s%.*s%s%.*s", subject.len > 0 ? " on subject " : "", CLI_S(subject),
+                              seq.len > 0 ? " before sequence " : "", CLI_S(seq),
+                              keep.len > 0 ? " except the last " : "", CLI_S(keep)));
+}
+
 static void run_purge(void)
 {
     const char *name = operand_name(0, "stream");
@@ -450,8 +491,10 @@ static void run_purge(void)
     if (flag_given("subject"))
         request =
             json_set(request, "filter", json_of_text(connection_subject(flag_only_text("subject"), true)));
-    question_confirm("purge stream %s of %s %s", name, slice_eq_str(request, "{}") ? "all" : "those among",
-                     its_messages(name));
+    if (slice_eq_str(request, "{}"))
+        question_confirm("purge stream %s of all %s", name, its_messages(name));
+    else
+        question_confirm("purge all messages%s from stream %s", purge_selection(request), name);
     slice reply = api_call(named(name), cli_format("STREAM.PURGE.%s", name), request);
     if (flag_on("json"))
         json_print(json_set(reply, "type", SLICE_EMPTY));
@@ -477,6 +520,7 @@ static const struct flag get_flags[] = {
 
 static const struct flag other_config_flags[] = {
     {"config", FLAG_TEXT, "FILE", NULL, "use this JSON configuration instead of the backup's"},
+    FLAG_FORCE,
     FLAGS_END,
 };
 

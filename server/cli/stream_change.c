@@ -11,7 +11,7 @@
 static const struct config_kind streams = {.is_consumer = false};
 
 /* Scripts have always created streams that collect a queue's messages, so only a loss stops them. */
-static void confirm_creation(slice title, slice config)
+void stream_confirm_creation(const char *verb, slice title, slice config)
 {
     if (question_is_skipped() || json_get(config, "mirror").len + json_get(config, "sources").len == 0)
         return;
@@ -22,14 +22,14 @@ static void confirm_creation(slice title, slice config)
     slice existing = api_optional(
         api_subject(cli_format("STREAM.INFO.%.*s", CLI_S(json_get_text(config, "name")))), SLICE_EMPTY);
     if (json_get(existing, "config").len == 0) /* Otherwise the request changes nothing. */
-        risks_confirm(&risks, "create", title, 1U << RISK_REMOVES);
+        risks_confirm(&risks, verb, title, 1U << RISK_REMOVES);
 }
 
 slice stream_create(slice title, slice config)
 {
     slice pinned = pin_new_settings(SLICE_EMPTY, config),
           suffix = cli_format("STREAM.CREATE.%.*s", CLI_S(json_get_text(config, "name")));
-    confirm_creation(title, pinned);
+    stream_confirm_creation("create", title, pinned);
     slice info = api_try(suffix, pinned);
     /* A repeated command must match a stream that exists without a pin. */
     if (api_error(info) == JS_ERR_STREAM_NAME_EXIST && !flag_given("pin") && !slice_eq(pinned, config))

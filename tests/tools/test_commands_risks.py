@@ -171,6 +171,62 @@ def test_a_script_is_warned_and_a_terminal_is_asked(p):
     assert "up to 4 messages" in p.run("consumer", "edit", "I", "C", "--filter", "i.a", code=USAGE)
 
 
+def test_a_restore_is_judged_as_a_creation(p):
+    p.serve(JETSTREAM)
+    p.run("stream", "add", "RECENT", "--source", "JOBS", "--max-msgs", 2)
+    p.run("stream", "backup", "RECENT", "recent")
+    p.run("stream", "rm", "RECENT", "-f")
+    p.run("stream", "add", "JOBS", "--retention", "workqueue")
+    p.run("pub", "-J", "JOBS", "m", "--count", 10)
+    assert "10 messages out of JOBS" in p.run("stream", "restore", "recent", code=USAGE)
+    assert attempt(p, "stream", "restore", "recent", answer="n").returncode == 1 and p.json("stream", "ls") == ["JOBS"]
+    p.run("stream", "backup", "JOBS", "jobs")
+    p.run("stream", "rm", "JOBS", "-f")
+    fewer = attempt(p, "stream", "restore", "jobs", "--config", "-", stdin='{"name": "JOBS", "max_msgs": 3}')
+    assert "only 3 of the backup's 10" in fewer.stderr or (p.program != MIDGE and "with 3 " not in fewer.stdout), fewer
+    p.run("stream", "restore", "recent", "--force")
+
+
+def test_questions_say_what_is_removed(p):
+    p.serve(JETSTREAM)
+    p.run("stream", "add", "I", "--retention", "interest")
+    p.run("consumer", "add", "I", "C")
+    p.run("pub", "-J", "I", "m", "--count", 3)
+    assert "the stream's 3 messages?" in attempt(p, "consumer", "rm", "I", "C", answer="n").stderr
+    p.run("consumer", "add", "I", "D")
+    assert "no other consumer needs" in p.run("consumer", "rm", "I", "C", code=USAGE)
+    assert "purge all messages on subject I except the last 1 from stream I?" in \
+        attempt(p, "stream", "purge", "I", "--subject", "I", "--keep", 1, answer="n").stderr
+    assert "before sequence 2" in p.run("stream", "purge", "I", "--seq", 2, code=USAGE)
+    p.run("kv", "add", "B")
+    p.run("kv", "put", "B", "a", "1")
+    p.run("kv", "edit", "B", "--max-bucket-size", "1MB")
+
+
+def test_a_copy_does_not_publish_the_history_again(p):
+    p.serve(JETSTREAM)
+    p.run("stream", "add", "O", "--republish-source", "O", "--republish-destination", "mail", "--deny-purge")
+    for kind in "source", "mirror":
+        run = attempt(p, "stream", "copy", "O", kind, f"--{kind}", "O")
+        assert "copies the messages" in run.stdout and "republish" in run.stderr and "deny_purge" in run.stderr, run
+        assert not {"republish", "subjects"} & set(p.json("stream", "info", kind)["config"])
+    plain = p.json("stream", "copy", "O", "P", "--subjects", "O2", "--republish-source", "O2", "--no-deny-purge")
+    assert plain["config"]["republish"]["dest"] == "mail" and not plain["config"]["deny_purge"]
+
+
+def test_a_source_is_judged_by_the_consumers_in_the_file(p):
+    p.serve(JETSTREAM)
+    p.run("stream", "add", "Q", "--subjects", "q.>", "--retention", "workqueue")
+    p.run("consumer", "add", "Q", "w")
+    p.run("pub", "-J", "q.a", "m", "--count", 2)
+    p.run("pub", "-J", "q.b", "m", "--count", 3)
+    file = 'streams { A { sources: [Q], max_msgs: 1 }, Q { consumers { w { filter_subject: "q.a" }, %s } } }'
+    narrowed = attempt(p, "apply", "-", stdin=file % "")
+    assert narrowed.returncode == USAGE and "up to 3 messages out of Q" in narrowed.stdout, narrowed
+    split = attempt(p, "apply", "-", stdin=file % 'v { filter_subject: "q.b" }')
+    assert (split.returncode, split.stderr) == (0, ""), split
+
+
 def test_each_way_adds_the_same_safeguards(p):
     if p.program != MIDGE:
         return

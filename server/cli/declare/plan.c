@@ -33,8 +33,30 @@ static void check_stream(struct item *s)
     parse(s->changes.after, &s->planned);
     if (item_is_changed(s) && s->planned.num_replicas > 1 && api_is_single_server())
         item_refuse(s, SLICE_LIT("num_replicas"), SLICE_LIT("more than one replica needs a cluster"));
-    s->risks = risks_of_stream(&s->changes, s->info);
     declared_check_consumers(s);
+}
+
+/* A risks_planned_filters. A consumer that gains a subject does not go back for its older jobs. */
+static slice planned_filters(slice stream)
+{
+    const struct item *s = names_get(&streams, stream);
+    struct json_list all = json_list_new();
+    bool differs = false;
+    if (s == NULL || s->planned.retention != RETENTION_WORKQUEUE)
+        return SLICE_EMPTY;
+    for (int side = 0; side < 2; side++) {
+        for (const struct item *c = side == 0 ? s->consumers : s->omitted; c != NULL; c = c->next) {
+            slice filters = subjects_filters_of(c->wanted),
+                  old = subjects_filters_of(json_get(c->info, "config"));
+            bool narrows = c->info.len > 0 && risks_filter_narrows(&c->changes);
+            differs = differs || narrows || (side == 0 && c->info.len == 0);
+            if (c->info.len > 0)
+                filters = narrows ? subjects_outside(filters, subjects_outside(filters, old)) : old;
+            for (struct json_walk w = json_walk_of(filters); json_next(&w);)
+                json_list_add(&all, w.value);
+        }
+    }
+    return differs ? json_list_end(&all) : SLICE_EMPTY;
 }
 
 static void check_subjects(const struct item *s)
@@ -169,8 +191,10 @@ struct item *declared_plan(struct item *declared)
         owned_subjects_add(&held_subjects,
                            s->changes.count > 0 ? json_get(s->info, "config.subjects") : SLICE_EMPTY, s);
     }
-    for (struct item *s = declared; s != NULL; s = s->next)
+    for (struct item *s = declared; s != NULL; s = s->next) {
         check_subjects(s);
+        s->risks = risks_of_planned_stream(&s->changes, s->info, planned_filters);
+    }
     struct item *ordered = in_order(declared), *steps = NULL, **end = &steps;
     for (struct item *s = ordered; s != NULL; s = s->next)
         end = declared_steps(end, s);

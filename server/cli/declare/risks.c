@@ -48,6 +48,13 @@ static bool has_word(slice json, const char *path, const char *word)
 
 /* ---- limits ---- */
 
+/* A stream that refuses new messages at a limit loses only what exceeds it when it is set. The margin is for
+ * the messages that arrive until then. */
+static bool is_harmless(const struct config_changes *c, int64_t used, int64_t limit)
+{
+    return has_word(c->after, "discard", "new") && used <= limit / 2;
+}
+
 static void judge_limits(struct risks *r, const struct config_changes *c, slice info)
 {
     long long messages = json_get_int(info, "state.messages"), bytes = json_get_int(info, "state.bytes"),
@@ -56,11 +63,11 @@ static void judge_limits(struct risks *r, const struct config_changes *c, slice 
               subjects = json_get_int(info, "state.num_subjects");
     int64_t age = json_get_int(c->after, "max_age"), first = json_get_time(info, "state.first_ts"),
             now = json_get_time(info, "ts");
-    if (is_lowered(c, "max_msgs"))
+    if (is_lowered(c, "max_msgs") && !is_harmless(c, messages, most))
         add(r, RISK_REMOVES,
             "max_msgs removes %lld of its %lld messages now, and it never keeps more than %lld",
             messages > most ? messages - most : 0, messages, most);
-    if (is_lowered(c, "max_bytes"))
+    if (is_lowered(c, "max_bytes") && !is_harmless(c, bytes, most_bytes))
         add(r, RISK_REMOVES, "max_bytes removes %.*s of its %.*s now, and it never keeps more than %.*s",
             CLI_S(output_size(bytes > most_bytes ? bytes - most_bytes : 0)), CLI_S(output_size(bytes)),
             CLI_S(output_size(most_bytes)));
@@ -168,10 +175,35 @@ static bool is_queue(slice origin)
            has_word(origin, "config.retention", "interest");
 }
 
-/* Returns how many messages of a queue no consumer waits for. */
-static long long count_unclaimed(slice source, slice origin)
+/* Returns how many messages of a stream match none of the filters. Those whose subjects are not on the
+ * reply's first page count too. */
+static long long count_unmatched(slice name, int64_t messages, slice filters)
+{
+    slice info = api_optional(api_subject(cli_format("STREAM.INFO.%.*s", CLI_S(name))),
+                              SLICE_LIT("{\"subjects_filter\":\">\"}"));
+    const struct json_index counts = json_index_of(json_get(info, "state.subjects"));
+    struct json_list all = json_list_new();
+    for (struct json_walk w = json_walk_of(json_get(info, "state.subjects")); json_next(&w);)
+        json_list_add(&all, json_of_text(w.key));
+    slice subjects = json_list_end(&all),
+          matched = subjects_outside(subjects, subjects_outside(subjects, filters));
+    int64_t left = json_get(info, "state").len > 0 ? json_get_int(info, "state.messages") : messages;
+    for (struct json_walk w = json_walk_of(matched); left > 0 && json_next(&w);) {
+        int64_t count = json_get_int(json_index_get(&counts, json_get_text(w.value, "")), "");
+        left -= count > 0 ? count : 0;
+    }
+    return left > 0 ? left : 0;
+}
+
+/* Returns how many messages of a queue no consumer waits for. `planned` may be NULL. */
+static long long count_unclaimed(slice source, slice origin, risks_planned_filters planned)
 {
     int64_t left = json_get_int(origin, "state.messages");
+    slice name = json_get_text(source, "name");
+    slice filters =
+        planned != NULL && json_get_text(source, "external.api").len == 0 ? planned(name) : SLICE_EMPTY;
+    if (filters.len > 0)
+        return count_unmatched(name, left, filters);
     slice consumers = left > 0 ? json_get(ask_origin(source, "CONSUMER.LIST"), "consumers") : SLICE_EMPTY;
     for (struct json_walk w = json_walk_of(consumers); left > 0 && json_next(&w);) {
         int64_t claimed =
@@ -220,7 +252,7 @@ struct load {
 };
 
 static void judge_new_source(struct risks *r, const struct config_changes *c, slice info, slice source,
-                             bool replaces, struct load *load)
+                             bool replaces, struct load *load, risks_planned_filters planned)
 {
     slice origin = ask_origin(source, "STREAM.INFO"), name = json_get_text(source, "name");
     bool known = origin.len > 0 && api_error(origin) == 0;
@@ -232,7 +264,7 @@ static void judge_new_source(struct risks *r, const struct config_changes *c, sl
                                   api_sum(load->bytes, json_get_int(origin, "state.bytes"))}
                   : (struct load){INT64_MAX, INT64_MAX};
     bool full = overflows(c->after, load->messages, load->bytes);
-    long long unclaimed = is_queue(origin) ? count_unclaimed(source, origin) : 0;
+    long long unclaimed = is_queue(origin) ? count_unclaimed(source, origin, planned) : 0;
     bool drops = full || trims_subjects(c->after) || json_get_int(c->after, "max_age") > 0 ||
                  has_word(c->after, "retention", "interest");
     if (unclaimed > 0)
@@ -280,7 +312,8 @@ static void judge_backlog(struct risks *r, const struct config_changes *c, slice
             (long long)lag);
 }
 
-static void judge_origins(struct risks *r, const struct config_changes *c, slice info)
+static void judge_origins(struct risks *r, const struct config_changes *c, slice info,
+                          risks_planned_filters planned)
 {
     slice before = info.len > 0 ? origins_of(c->before) : SLICE_EMPTY, after = origins_of(c->after);
     const struct json_index had = index_of(before, source_key), had_origin = index_of(before, origin_key),
@@ -292,7 +325,7 @@ static void judge_origins(struct risks *r, const struct config_changes *c, slice
         if (json_index_get(&had, source_key(w.value)).len == 0 ||
             (was_mirror && json_get(c->after, "mirror").len == 0))
             judge_new_source(r, c, info, w.value, json_index_get(&had_origin, origin_key(w.value)).len > 0,
-                             &load);
+                             &load, planned);
     }
     for (struct json_walk w = json_walk_of(before); json_next(&w);) {
         if (json_index_get(&has, source_key(w.value)).len == 0 || is_turned_on(c, "sealed"))
@@ -311,12 +344,18 @@ static void judge_origins(struct risks *r, const struct config_changes *c, slice
 
 struct risks risks_of_stream(const struct config_changes *c, slice info)
 {
+    return risks_of_planned_stream(c, info, NULL);
+}
+
+struct risks risks_of_planned_stream(const struct config_changes *c, slice info,
+                                     risks_planned_filters planned)
+{
     struct risks r = {.effects = json_list_new()};
     if (info.len > 0 && c->count == 0)
         return r;
     if (info.len > 0)
         judge_limits(&r, c, info);
-    judge_origins(&r, c, info);
+    judge_origins(&r, c, info, planned);
     judge_backlog(&r, c, info);
     if (info.len > 0)
         judge_final_settings(&r, c);

@@ -29,6 +29,11 @@ struct risks {
 /* `info` is the stream's, or empty for a creation. For a source that changes, this requests the infos of its
  * origin. An origin that does not reply is taken for a stream with limits and any number of messages. */
 struct risks risks_of_stream(const struct config_changes *, slice info);
+/* Returns the filters whose jobs the workers of a work queue will take after other changes, as a JSON array.
+ * Returns an empty slice if its present consumers decide. */
+typedef slice (*risks_planned_filters)(slice stream);
+/* Like risks_of_stream, for a change that follows changes of its origins' consumers. */
+struct risks risks_of_planned_stream(const struct config_changes *, slice info, risks_planned_filters);
 /* `info` is the consumer's, which must exist. `retention` is its stream's after the change. */
 struct risks risks_of_consumer(const struct config_changes *, slice info, slice retention);
 /* Returns whether a consumer loses a subject, so that its stream's retention matters. */

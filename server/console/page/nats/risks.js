@@ -62,9 +62,13 @@ function* limitRisks({ config: before, state, ts }, after) {
     const lowered = (/** @type {string} */ key) => number(after[key]) > 0 && !(number(before[key]) > 0 && before[key] <= after[key]);
     const [most, mostBytes, each] = [after.max_msgs, after.max_bytes, after.max_msgs_per_subject].map(number);
     const all = plural(state.messages, 'message'), age = Math.floor((Date.parse(ts ?? '') - Date.parse(state.first_ts)) / 1000);
+    // A stream that refuses new messages at a limit loses only what exceeds it when it is set. The margin is for those that arrive until then.
+    const harmless = (/** @type {number} */ used, /** @type {number} */ limit) => after.discard === 'new' && used <= limit / 2;
     const texts = [
-        lowered('max_msgs') && `It removes ${Math.max(0, state.messages - most)} of its ${all} now, and never keeps more than ${most}.`,
-        lowered('max_bytes') && `It removes ${size(Math.max(0, state.bytes - mostBytes))} of its ${size(state.bytes)} now, and never keeps more than ${size(mostBytes)}.`,
+        lowered('max_msgs') && !harmless(state.messages, most) &&
+            `It removes ${Math.max(0, state.messages - most)} of its ${all} now, and never keeps more than ${most}.`,
+        lowered('max_bytes') && !harmless(state.bytes, mostBytes) &&
+            `It removes ${size(Math.max(0, state.bytes - mostBytes))} of its ${size(state.bytes)} now, and never keeps more than ${size(mostBytes)}.`,
         lowered('max_age') && `It removes each message at the age of ${writeDuration(Math.ceil(number(after.max_age)))}. ` +
             `It has ${all}${state.messages > 0 && age > 0 ? `, and the oldest is ${writeDuration(BigInt(age) * 1000_000_000n)} old` : ''}.`,
         lowered('max_msgs_per_subject') && `It keeps only the last ${each} of each subject, and removes at least ` +
