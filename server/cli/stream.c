@@ -300,6 +300,10 @@ static void run_copy(void)
             name);
         config = json_set(config, "republish", SLICE_EMPTY);
     }
+    if (copies && slice_eq_str(json_get_text(config, "retention"), "interest"))
+        cli_note("warning: stream %s has interest retention and no consumer, so it drops what it copies; "
+                 "--retention limits keeps the messages",
+                 name);
     warn_of_inherited_denials(name, config);
     print_result(stream_create(named(name), with_name(config, name)),
                  copies ? "created without consumers, and copies the messages of its origins"

@@ -210,6 +210,8 @@ def test_a_copy_does_not_publish_the_history_again(p):
         run = attempt(p, "stream", "copy", "O", kind, f"--{kind}", "O")
         assert "copies the messages" in run.stdout and "republish" in run.stderr and "deny_purge" in run.stderr, run
         assert not {"republish", "subjects"} & set(p.json("stream", "info", kind)["config"])
+    p.run("stream", "add", "I", "--retention", "interest")
+    assert "drops what it copies" in attempt(p, "stream", "copy", "I", "J", "--source", "I").stderr
     plain = p.json("stream", "copy", "O", "P", "--subjects", "O2", "--republish-source", "O2", "--no-deny-purge")
     assert plain["config"]["republish"]["dest"] == "mail" and not plain["config"]["deny_purge"]
 
