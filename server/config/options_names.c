@@ -34,9 +34,8 @@ static bool has_files(const struct options *o, const struct account_config *a)
 
 static const char *check_directory(const struct options *o, const struct account_config *a)
 {
-    slice name = SLICE_EMPTY;
     if (!account_dir_is_usable(a->name)) {
-        name = quoted(o, a->name);
+        slice name = quoted(o, a->name);
         return text_of(arena_printf(
             o->arena, "account %.*s cannot use JetStream: the store needs its directory for other files",
             OPT_S(name)));
@@ -46,8 +45,7 @@ static const char *check_directory(const struct options *o, const struct account
     for (const struct account_config *b = o->accounts; b < o->accounts + o->account_count; b++) {
         if (b == a || !has_files(o, b) || !account_dirs_overlap(a->name, b->name))
             continue;
-        slice other = quoted(o, b->name);
-        name = quoted(o, a->name);
+        slice name = quoted(o, a->name), other = quoted(o, b->name);
         return text_of(arena_printf(
             o->arena,
             "accounts %.*s and %.*s cannot both use JetStream: they would share a directory of the store",

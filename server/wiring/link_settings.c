@@ -29,10 +29,9 @@ static int64_t auth_timeout(const struct own *own)
 /* Links get sixteen times the limit of clients, as in the Go server, and never less than by default. */
 static uint32_t max_control_line(const struct options *o)
 {
+    const uint32_t least = CODEC_FABRIC_LINE_LIMIT;
     int64_t bytes = (int64_t)o->max_control_line * 16;
-    return bytes < CODEC_FABRIC_LINE_LIMIT ? CODEC_FABRIC_LINE_LIMIT
-           : bytes < INT32_MAX             ? (uint32_t)bytes
-                                           : INT32_MAX;
+    return bytes < least ? least : bytes < INT32_MAX ? (uint32_t)bytes : INT32_MAX;
 }
 
 static struct link_settings *make(const struct client_settings *server, const struct options *o,
