@@ -185,7 +185,7 @@ void json_assign(struct json *parent, const char *key, const char *value)
     json_put(parent, key, json_parse(value));
 }
 
-void json_merge(struct json *object, const struct json *patch)
+void json_apply_patch(struct json *object, const struct json *patch)
 {
     JSON_EACH (m, patch) {
         struct json *old = json_get(object, m->key);
@@ -196,7 +196,7 @@ void json_merge(struct json *object, const struct json *patch)
         } else {
             if (old == NULL || old->type != JSON_OBJECT)
                 json_assign(object, m->key, "{}");
-            json_merge(json_get(object, m->key), m);
+            json_apply_patch(json_get(object, m->key), m);
         }
     }
 }

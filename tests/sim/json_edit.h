@@ -41,6 +41,6 @@ void json_assign(struct json *parent, const char *key, const char *value);
 /* Unlinks a member or an element and returns it. The caller owns it. `child` may be NULL. */
 struct json *json_detach(struct json *parent, struct json *child);
 /* Applies a merge patch (RFC 7386): objects are merged, and null removes a member. */
-void json_merge(struct json *object, const struct json *patch);
+void json_apply_patch(struct json *object, const struct json *patch);
 
 #endif

@@ -65,7 +65,7 @@ static bool call(struct world *w, const char *endpoint, const char *body, struct
  * include the effects of the change, so only the next view compares it. */
 static bool save_stream(struct world *w, const char *verb, struct json *config, struct json *replies)
 {
-    json_merge(config, w->request);
+    json_apply_patch(config, w->request);
     if (w == &w->run->reference)
         json_assign(config, "compression", "\"none\"");
     bool saved = call(w, text_of("STREAM.%s.%s", verb, w->run->step.target), json_show(config), replies);
@@ -107,7 +107,7 @@ static void perform_delete(struct world *w, const struct step *step, struct json
 static void save_consumer(struct world *w, const struct step *step, struct json *config, struct json *replies)
 {
     const char *form = step->word, *endpoint = text_of("CONSUMER.CREATE.%s", step->target), *option = "";
-    json_merge(config, w->request);
+    json_apply_patch(config, w->request);
     if (strcmp(form, "legacy") == 0)
         endpoint = text_of("CONSUMER.DURABLE.CREATE.%s", step->target);
     else if (strcmp(form, "filtered") == 0 && json_get(config, "filter_subject") != NULL)
