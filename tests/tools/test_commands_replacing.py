@@ -119,8 +119,10 @@ def test_an_object_is_interrupted_at_each_request(p):
 
 
 def test_backups_are_interrupted_at_each_change_of_a_file(p):
-    if p.program != MIDGE or not shutil.which("strace"):
-        print("SKIP interrupted backups: they need midge and strace")
+    if p.program != MIDGE:  # The steps are the command's own, so one server is enough.
+        return
+    if not shutil.which("strace"):
+        print("SKIP interrupted backups: they need strace")
         return
     p.serve(JETSTREAM)
     fill(p, "S", "old")

@@ -130,6 +130,8 @@ static void check_watchers(void)
     for (const char *at = text; (at = strstr(at, prefix)) != NULL; at++) {
         unsigned w = (unsigned)(at[sizeof prefix - 1] - '0'),
                  seq = (unsigned)strtoul(at + sizeof prefix + 3, NULL, 10);
+        if (w >= WATCHERS) /* The client also sees the replies to the pulls of the consumer "work". */
+            continue;
         if (seq != ++g.watched[w])
             violate("watcher w%u has got sequence %u instead of %u", w, seq, g.watched[w]);
     }
