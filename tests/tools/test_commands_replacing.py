@@ -8,6 +8,7 @@ import socket
 import subprocess
 import sys
 import threading
+import time
 
 sys.dont_write_bytecode = True
 from test_commands import MIDGE, REFUSED, main  # noqa: E402
@@ -88,6 +89,39 @@ def test_a_restore_is_interrupted_at_each_request(p):
         for directory in saved:
             shutil.rmtree(directory)
     assert outcomes == {"old old", "", "new new"} and found == ["new"] * 2 and not saved
+
+
+def test_a_recovery_is_interrupted_at_each_request(p):
+    """The tier lacks the consumer. A kill leaves it on the server or in the saved copy, until the recovery is done."""
+    if p.program != MIDGE:
+        return
+
+    def state():
+        return payloads(p, "S") == ["old"] * 2, attempt(p, "consumer", "info", "S", "C").returncode == 0
+
+    old, recovered, outcomes = (True, True), (True, False), set()
+    for step in itertools.count():
+        (p.dir / f"tier{step}").mkdir()
+        server, port = p.serve(f"jetstream {{ store_dir: js{step}, tier {{ url: 'file://{p.dir}/tier{step}' }} }}")
+        p.run("stream", "add", "S", "--tier-upload-interval", "100ms")
+        p.run("consumer", "add", "S", "C")
+        p.run("pub", "-Jq", "S", "old", "--count", 2)
+        while '"messages":2,' not in "".join(attempt(p, "tier", "ls", "S", "-c", "s.conf", "--json").stdout.split()):
+            time.sleep(0.05)
+        reached = interrupted(p, port, step, signal.SIGKILL, "tier", "recover", "S", "-c", "s.conf", "--replace", "-f",
+                              "--keep-in", ".")
+        found, saved = state(), list(p.dir.glob("midge-replaced-*"))
+        outcomes.add(found)
+        if found != old and (saved or found != recovered):
+            attempt(p, "stream", "rm", "S", "-f")
+            p.run("account", "restore", *saved)
+            assert state() == old, step
+        server.kill()
+        if not reached:
+            break
+        for directory in saved:
+            shutil.rmtree(directory)
+    assert outcomes == {old, (False, False), recovered} and found == recovered and not saved, outcomes
 
 
 def test_a_restore_outlives_the_reader_of_its_output(p):
