@@ -190,6 +190,28 @@ static void test_a_configuration_at_its_bound_opens_again(void)
     rig_close(&rig);
 }
 
+static const char *add_consumer(size_t len)
+{
+    return request_filled("$JS.API.CONSUMER.CREATE.S.C",
+                          "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"C\",\"filter_subject\":\"s.",
+                          len, "\"}}");
+}
+
+static void test_a_consumer_at_its_bound_opens_again(void)
+{
+    open_rig(1);
+    CU_ASSERT_FATAL(has(configure("CREATE", 1), "\"config\""));
+    const char *size = strstr(add_consumer(META_CONFIG_MAX), "its JSON has ");
+    CU_ASSERT_PTR_NOT_NULL_FATAL(size);
+    const size_t longest =
+        META_CONFIG_MAX - (strtoul(size + strlen("its JSON has "), NULL, 10) - META_CONFIG_MAX);
+    CU_ASSERT(has(add_consumer(longest + 1), "has 16711681 bytes, and the limit is 16711680"));
+    CU_ASSERT(has(add_consumer(longest), "\"config\""));
+    restart_all();
+    CU_ASSERT(rig_await(&rig, 0, "$JS.API.CONSUMER.NAMES.S", "", "[\"C\"]"));
+    rig_close(&rig);
+}
+
 static void test_a_larger_configuration_of_an_earlier_release_opens_and_cannot_grow(void)
 {
     open_rig(1);
@@ -210,5 +232,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_an_entry_that_all_replicas_fail_on_empties_no_memory_stream),
     UNIT_TEST(test_replicas_that_fail_fetch_a_memory_stream_from_the_third),
     UNIT_TEST(test_a_configuration_at_its_bound_opens_again),
+    UNIT_TEST(test_a_consumer_at_its_bound_opens_again),
     UNIT_TEST(test_a_larger_configuration_of_an_earlier_release_opens_and_cannot_grow)};
 UNIT_MAIN("bounds", tests)
