@@ -10,9 +10,13 @@ import { JetStream, mapSome } from '../../../server/console/page/nats/jetstream.
 import { ObjectStore } from '../../../server/console/page/nats/objects.js';
 import { loadOrigins, streamRisks, withSafeguards } from '../../../server/console/page/nats/risks.js';
 import { Peer, runAll } from '../peer.mjs';
+import { expectWarnings } from '../warnings.mjs';
 
 const EXAMPLES = JSON.parse(readFileSync(new URL('../../tools/risks.json', import.meta.url)));
 const USAGE = 2;
+
+// Some examples fill a stream, or leave a mirror without room. The server's periodic scan may come at that moment.
+expectWarnings({ 'the console and the commands judge the examples alike': [/^Problem (stream_full|copy_stopped):/] });
 
 async function judgeExample({ name, setup, messages, lags, change, kinds, says = '' }, js, midge) {
     for (const stream of await js.streamNames())
