@@ -4,7 +4,7 @@
 #   C            layout (clang-format), layers and private headers (layers.py), suspicious code (clang-tidy)
 #   shell        shellcheck
 #   Python       flake8; mypy outside tests/
-#   JavaScript   ESLint; TypeScript for the annotations of the console
+#   JavaScript   ESLint; TypeScript and Prettier for the annotations and the layout of the console
 #
 # clang-tidy reads tests/ and fuzz/ without its slow analyzer. It and ESLint leave out the files of lint_exempt.txt.
 #

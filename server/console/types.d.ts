@@ -46,7 +46,7 @@ interface Login {
 interface ClusterInfo {
     name?: string;
     leader?: string;
-    replicas?: { name: string, current: boolean, offline?: boolean }[];
+    replicas?: { name: string; current: boolean; offline?: boolean }[];
 }
 
 interface SourceInfo {
@@ -64,16 +64,16 @@ interface StreamInfo {
     mirror?: SourceInfo;
     sources?: SourceInfo[];
     state: {
-        messages: number,
-        bytes: number,
-        first_seq: Int,
-        last_seq: Int,
-        first_ts: string,
-        last_ts: string,
-        consumer_count: number,
-        num_subjects?: number,
-        subjects?: Record<string, number>,
-        midge_queues?: { address: string },
+        messages: number;
+        bytes: number;
+        first_seq: Int;
+        last_seq: Int;
+        first_ts: string;
+        last_ts: string;
+        consumer_count: number;
+        num_subjects?: number;
+        subjects?: Record<string, number>;
+        midge_queues?: { address: string };
     };
 }
 
@@ -89,7 +89,7 @@ interface ConsumerInfo {
     name: string;
     config: Config;
     cluster?: ClusterInfo;
-    delivered: { consumer_seq: Int, stream_seq: Int, last_active?: string };
+    delivered: { consumer_seq: Int; stream_seq: Int; last_active?: string };
     ack_floor: { stream_seq: Int };
     num_pending: number;
     num_ack_pending: number;
@@ -99,8 +99,8 @@ interface ConsumerInfo {
     midge_problem?: string;
     midge_warnings?: string[];
     midge_blocked_keys?: BlockedKey[];
-    midge_ordering?: { blocked_keys: number, look_ahead_full: boolean };
-    midge_dead_letter?: { stored: number, held?: number, error?: string };
+    midge_ordering?: { blocked_keys: number; look_ahead_full: boolean };
+    midge_dead_letter?: { stored: number; held?: number; error?: string };
 }
 
 interface ObjectRecord {
@@ -110,7 +110,7 @@ interface ObjectRecord {
     digest?: string;
     description?: string;
     deleted?: boolean;
-    options?: { link?: { bucket: string, name?: string } };
+    options?: { link?: { bucket: string; name?: string } };
 }
 
 /** What a view gets. `signal` is aborted when the user leaves the view. */

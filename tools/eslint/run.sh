@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
-# run.sh FILE...: runs ESLint on JavaScript files, and on the scripts of HTML pages, and checks the types of the
-# console. It first installs the pinned versions of ESLint and TypeScript into build/eslint.
+# run.sh FILE...: runs ESLint on JavaScript files, and on the scripts of HTML pages, and checks the types and the
+# layout of the console. It first installs the pinned versions of ESLint, Prettier and TypeScript into build/eslint.
+#
+# run.sh --format: formats the console's files.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 dir=build/eslint status=0 scripts=()
@@ -10,6 +12,11 @@ if ! cmp -s tools/eslint/package-lock.json $dir/installed.json; then
     cp tools/eslint/package{,-lock}.json $dir
     npm ci --silent --no-audit --no-fund --prefix $dir >&2
     cp tools/eslint/package-lock.json $dir/installed.json
+fi
+prettier() { $dir/node_modules/.bin/prettier --log-level warn "$1" server/console/page server/console/types.d.ts; }
+if [ "${1:-}" = --format ]; then
+    prettier --write
+    exit
 fi
 cp tools/eslint/eslint.config.mjs $dir
 eslint() { $dir/node_modules/.bin/eslint --config $dir/eslint.config.mjs --max-warnings 0 "$@" || status=1; }
@@ -24,4 +31,5 @@ for file; do
 done
 [ ${#scripts[@]} -eq 0 ] || eslint "${scripts[@]}"
 $dir/node_modules/.bin/tsc --project server/console || status=1
+prettier --check || { echo 'Format them with tools/eslint/run.sh --format' >&2 && status=1; }
 exit $status

@@ -16,22 +16,37 @@ import { streamView } from './views/stream.js';
 import { streamsView } from './views/streams.js';
 
 const SECTIONS = {
-    streams: 'Streams', consumers: 'Consumers', 'dead-letters': 'Dead letters', buckets: 'Key-value', stores: 'Objects',
-    publish: 'Publish & subscribe', mqtt: 'MQTT',
+    streams: 'Streams',
+    consumers: 'Consumers',
+    'dead-letters': 'Dead letters',
+    buckets: 'Key-value',
+    stores: 'Objects',
+    publish: 'Publish & subscribe',
+    mqtt: 'MQTT',
 };
 
 /** @type {Map<string, [view: View, section: keyof typeof SECTIONS]>} */
 const PAGES = new Map([
-    ['streams', [streamsView, 'streams']], ['stream', [streamView, 'streams']], ['message', [messageView, 'streams']],
-    ['consumers', [consumersView, 'consumers']], ['consumer', [consumerView, 'consumers']],
+    ['streams', [streamsView, 'streams']],
+    ['stream', [streamView, 'streams']],
+    ['message', [messageView, 'streams']],
+    ['consumers', [consumersView, 'consumers']],
+    ['consumer', [consumerView, 'consumers']],
     ['dead-letters', [deadLettersView, 'dead-letters']],
-    ['buckets', [bucketsView, 'buckets']], ['bucket', [bucketView, 'buckets']], ['key', [keyView, 'buckets']],
-    ['stores', [storesView, 'stores']], ['store', [objectsView, 'stores']],
-    ['publish', [publishView, 'publish']], ['mqtt', [mqttView, 'mqtt']],
+    ['buckets', [bucketsView, 'buckets']],
+    ['bucket', [bucketView, 'buckets']],
+    ['key', [keyView, 'buckets']],
+    ['stores', [storesView, 'stores']],
+    ['store', [objectsView, 'stores']],
+    ['publish', [publishView, 'publish']],
+    ['mqtt', [mqttView, 'mqtt']],
 ]);
 
-const [header, offline, main] = /** @type {HTMLElement[]} */ (['header', '#offline', 'main'].map((selector) => document.querySelector(selector)));
-const brand = () => h('a', { class: 'brand', href: address('streams') }, h('img', { src: 'icon.svg', alt: '' }), 'midge');
+const [header, offline, main] = /** @type {HTMLElement[]} */ (
+    ['header', '#offline', 'main'].map((selector) => document.querySelector(selector))
+);
+const brand = () =>
+    h('a', { class: 'brand', href: address('streams') }, h('img', { src: 'icon.svg', alt: '' }), 'midge');
 const route = () => PAGES.get(here().page) ?? /** @type {const} */ ([streamsView, 'streams']);
 
 /**
@@ -42,19 +57,40 @@ function drawHeader({ nc, user, domain }, signOut) {
     const { server_name: server, server_id: id, cluster, remote_account: account } = nc.info;
     // A server without a name of its own is named by its ID, or "midge".
     const place = [cluster, server === id || server === 'midge' ? location.host : server, domain && `domain ${domain}`];
-    show(header,
-        h('div', 'title', brand(), h('span', 'soft place', place.filter(Boolean).join(' · ')),
+    show(
+        header,
+        h(
+            'div',
+            'title',
+            brand(),
+            h('span', 'soft place', place.filter(Boolean).join(' · ')),
             nc.online ? badge('connected', 'good') : badge('reconnecting', 'warning'),
-            h('span', 'soft user', [user, account !== '$G' && account?.replace(/^(A[A-Z2-7]{7})[A-Z2-7]{48}$/, '$1…')].filter(Boolean).join(' · ')),
-            button(user === undefined ? 'Sign in' : 'Sign out', signOut)),
-        tabs('Sections', Object.entries(SECTIONS).map(([page, label]) => [label, address(page), page === route()[1]])));
+            h(
+                'span',
+                'soft user',
+                [user, account !== '$G' && account?.replace(/^(A[A-Z2-7]{7})[A-Z2-7]{48}$/, '$1…')]
+                    .filter(Boolean)
+                    .join(' · '),
+            ),
+            button(user === undefined ? 'Sign in' : 'Sign out', signOut),
+        ),
+        tabs(
+            'Sections',
+            Object.entries(SECTIONS).map(([page, label]) => [label, address(page), page === route()[1]]),
+        ),
+    );
     offline.hidden = nc.online;
-    show(offline, !nc.online && 'The connection to the server is lost. The console reconnects by itself, and what it shows may be out of date.');
+    show(
+        offline,
+        !nc.online &&
+            'The connection to the server is lost. The console reconnects by itself, and what it shows may be out of date.',
+    );
 }
 
 /** @param {Context} context */
 function drawView(context) {
-    const [view, section] = route(), { key, consumer, bucket, stream } = context.params;
+    const [view, section] = route(),
+        { key, consumer, bucket, stream } = context.params;
     const focused = document.activeElement?.closest('main') ? document.activeElement.getAttribute('name') : null;
     document.title = `${key ?? consumer ?? bucket ?? stream ?? SECTIONS[section]} · midge console`;
     main.replaceChildren();
@@ -75,7 +111,8 @@ function drawView(context) {
  * @param {import('./views/sign_in.js').Session} session
  */
 async function run(session) {
-    const { nc, js } = session, { promise: ended, resolve: end } = Promise.withResolvers();
+    const { nc, js } = session,
+        { promise: ended, resolve: end } = Promise.withResolvers();
     const listeners = new AbortController();
     let view = new AbortController();
     const leaveView = () => {
@@ -90,13 +127,15 @@ async function run(session) {
         drawView({ nc, js, params: here().params, signal: view.signal });
     };
     addEventListener('hashchange', navigate, listeners);
-    nc.addEventListener('change', () => {
-        drawHeader(session, () => end(undefined));
-        if (nc.refusal !== undefined)
-            end(undefined);
-        else if (nc.online)
-            refresh();
-    }, listeners);
+    nc.addEventListener(
+        'change',
+        () => {
+            drawHeader(session, () => end(undefined));
+            if (nc.refusal !== undefined) end(undefined);
+            else if (nc.online) refresh();
+        },
+        listeners,
+    );
     navigate();
     await ended;
     listeners.abort();
@@ -126,8 +165,13 @@ async function start() {
 }
 
 if (!isSecureContext)
-    show(main, notice('error', 'The console would send your credentials unencrypted. Open it by an https address, or as localhost.'));
+    show(
+        main,
+        notice(
+            'error',
+            'The console would send your credentials unencrypted. Open it by an https address, or as localhost.',
+        ),
+    );
 else if (!('rawJSON' in JSON && 'withResolvers' in Promise))
     show(main, notice('error', 'This browser is too old for the console, because it would round 64-bit numbers.'));
-else
-    start();
+else start();

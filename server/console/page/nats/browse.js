@@ -31,15 +31,20 @@ const max = (a, b) => (a > b ? a : b);
 export async function* forward(js, stream, filter, low, high) {
     let largest = 1 + stream.state.bytes / Math.max(1, stream.state.messages);
     for (let next = max(low, 1n), wanted = 8; next <= high;) {
-        const width = Math.max(1, Math.min(wanted, IN_FLIGHT_MAX, Math.floor(IN_FLIGHT_BYTES / largest), Number(high - next) + 1));
+        const width = Math.max(
+            1,
+            Math.min(wanted, IN_FLIGHT_MAX, Math.floor(IN_FLIGHT_BYTES / largest), Number(high - next) + 1),
+        );
         const first = next;
-        const replies = await Promise.all(Array.from({ length: width }, (_, i) => js.message(stream, { seq: first + BigInt(i), next_by_subj: filter })));
+        const replies = await Promise.all(
+            Array.from({ length: width }, (_, i) =>
+                js.message(stream, { seq: first + BigInt(i), next_by_subj: filter }),
+            ),
+        );
         let distinct = 0;
         for (const message of replies) {
-            if (message === undefined || message.seq > high)
-                return;
-            if (message.seq < next)
-                continue;
+            if (message === undefined || message.seq > high) return;
+            if (message.seq < next) continue;
             distinct++;
             next = message.seq + 1n;
             largest = Math.max(largest, message.data.length);
@@ -59,7 +64,8 @@ async function* reversed(js, stream, filter, low, high) {
     for await (const message of forward(js, stream, filter, low, high)) {
         bytes += message.data.length;
         if (found.push(message) > WINDOW_MESSAGES || (bytes > WINDOW_BYTES && found.length > 1)) {
-            const first = found[0].seq, middle = (first + high + 1n) / 2n;
+            const first = found[0].seq,
+                middle = (first + high + 1n) / 2n;
             found.length = 0;
             yield* reversed(js, stream, filter, middle, high);
             yield* reversed(js, stream, filter, first, middle - 1n);
@@ -76,8 +82,7 @@ async function* reversed(js, stream, filter, low, high) {
  */
 export async function* backward(js, stream, filter, low, high) {
     const last = filter === '>' ? { seq: high } : await js.message(stream, { last_by_subj: filter });
-    if (last === undefined)
-        return;
+    if (last === undefined) return;
     low = max(low, BigInt(stream.state.first_seq));
     for (let top = last.seq < high ? last.seq : high, width = 32n; top >= low;) {
         const bottom = max(low, top - width + 1n);
@@ -108,11 +113,18 @@ export async function* backward(js, stream, filter, low, high) {
  * @returns {Promise<Page>}
  */
 export async function page(walk, size, signal, accept = () => true, ms = PAGE_MS) {
-    const messages = [], end = Date.now() + ms;
-    let examined = 0, bytes = 0;
+    const messages = [],
+        end = Date.now() + ms;
+    let examined = 0,
+        bytes = 0;
     for await (const message of walk) {
         signal.throwIfAborted();
-        if (messages.length === size || examined === EXAMINED_MAX || bytes > PAGE_BYTES || (examined > 0 && Date.now() > end))
+        if (
+            messages.length === size ||
+            examined === EXAMINED_MAX ||
+            bytes > PAGE_BYTES ||
+            (examined > 0 && Date.now() > end)
+        )
             return { messages, examined, resume: message.seq };
         examined++;
         if (await accept(message)) {
@@ -134,10 +146,18 @@ export async function page(walk, size, signal, accept = () => true, ms = PAGE_MS
 export function lastValues(js, stream, { filter, from, size, signal, accept, brief }) {
     const seen = new Set();
     const mayBeSuperseded = from !== undefined && stream.state.messages > (stream.state.num_subjects ?? 0);
-    return page(backward(js, stream, filter, 1n, from ?? BigInt(stream.state.last_seq)), size, signal, async (message) => {
-        if (seen.has(message.subject))
-            return false;
-        seen.add(message.subject);
-        return accept(message) && (!mayBeSuperseded || (await js.message(stream, { last_by_subj: message.subject }))?.seq === message.seq);
-    }, brief ? BRIEF_MS : PAGE_MS);
+    return page(
+        backward(js, stream, filter, 1n, from ?? BigInt(stream.state.last_seq)),
+        size,
+        signal,
+        async (message) => {
+            if (seen.has(message.subject)) return false;
+            seen.add(message.subject);
+            return (
+                accept(message) &&
+                (!mayBeSuperseded || (await js.message(stream, { last_by_subj: message.subject }))?.seq === message.seq)
+            );
+        },
+        brief ? BRIEF_MS : PAGE_MS,
+    );
 }

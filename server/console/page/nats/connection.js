@@ -31,8 +31,10 @@ export class NoReplyError extends Error {}
  * @param {string} text
  */
 function unquote(text) {
-    return text.replace(/\\(?:x(\w{2})|u(\w{4})|U(\w{8})|(.))/g, (_, x, u, U, other) =>
-        other ?? String.fromCodePoint(parseInt(x ?? u ?? U, 16)));
+    return text.replace(
+        /\\(?:x(\w{2})|u(\w{4})|U(\w{8})|(.))/g,
+        (_, x, u, U, other) => other ?? String.fromCodePoint(parseInt(x ?? u ?? U, 16)),
+    );
 }
 
 /**
@@ -113,7 +115,10 @@ export class Connection extends EventTarget {
         const reply = `${this.#inbox}.${++this.#lastId}`;
         this.#socket?.send(writePublish({ subject, reply, headers, data }, this.info.max_payload));
         const { promise, resolve, reject } = Promise.withResolvers();
-        const timer = setTimeout(() => reject(new NoReplyError(`No reply on ${subject} within ${timeout / 1000} s.`)), timeout);
+        const timer = setTimeout(
+            () => reject(new NoReplyError(`No reply on ${subject} within ${timeout / 1000} s.`)),
+            timeout,
+        );
         this.#requests.set(reply, { subject, resolve, reject });
         return promise.finally(() => {
             clearTimeout(timer);
@@ -129,11 +134,9 @@ export class Connection extends EventTarget {
         checkSubject(subscription.subject, { wildcards: true });
         const sid = `${++this.#lastId}`;
         this.#subscriptions.set(sid, subscription);
-        if (this.online)
-            this.#send(`SUB ${subscription.subject} ${sid}`);
+        if (this.online) this.#send(`SUB ${subscription.subject} ${sid}`);
         return () => {
-            if (this.#subscriptions.delete(sid) && this.online)
-                this.#send(`UNSUB ${sid}`);
+            if (this.#subscriptions.delete(sid) && this.online) this.#send(`UNSUB ${sid}`);
         };
     }
 
@@ -149,8 +152,7 @@ export class Connection extends EventTarget {
 
     /** @param {string} subject */
     #checkAllowed(subject) {
-        if (this.#denied.has(subject))
-            throw new PermissionError('publish', subject);
+        if (this.#denied.has(subject)) throw new PermissionError('publish', subject);
     }
 
     /**
@@ -160,8 +162,7 @@ export class Connection extends EventTarget {
     async #ready(subject) {
         this.#checkAllowed(subject);
         for (const end = Date.now() + TIMEOUT_MS; !this.online; await new Promise((done) => setTimeout(done, 100))) {
-            if (this.#closed || Date.now() > end)
-                throw new Error('The console is not connected to the server.');
+            if (this.#closed || Date.now() > end) throw new Error('The console is not connected to the server.');
         }
     }
 
@@ -184,30 +185,30 @@ export class Connection extends EventTarget {
             failure = error;
             end();
         };
-        const reader = new Reader((verb, rest) => {
-            if (verb === 'INFO') {
-                this.info = greeted ? { ...this.info, ...JSON.parse(rest) } : JSON.parse(rest);
-                if (!greeted)
-                    this.#logIn().then(resolve, (error) => error instanceof NoReplyError || fail(error));
-                greeted = true;
-                this.dispatchEvent(new Event('change'));
-            } else if (verb === 'PING') {
-                this.#send('PONG');
-            } else if (verb === 'PONG') {
-                this.#pongs.shift()?.resolve();
-            } else if (verb === '-ERR') {
-                const error = this.#onError(rest.slice(1, -1));
-                failure = error ?? failure;
-                if (error instanceof LoginError)
-                    end();
-            }
-        }, (sid, size, read) => (sid === INBOX_SID ? this.#onReply(read()) : this.#subscriptions.get(sid)?.onMessage(size, read)));
+        const reader = new Reader(
+            (verb, rest) => {
+                if (verb === 'INFO') {
+                    this.info = greeted ? { ...this.info, ...JSON.parse(rest) } : JSON.parse(rest);
+                    if (!greeted) this.#logIn().then(resolve, (error) => error instanceof NoReplyError || fail(error));
+                    greeted = true;
+                    this.dispatchEvent(new Event('change'));
+                } else if (verb === 'PING') {
+                    this.#send('PONG');
+                } else if (verb === 'PONG') {
+                    this.#pongs.shift()?.resolve();
+                } else if (verb === '-ERR') {
+                    const error = this.#onError(rest.slice(1, -1));
+                    failure = error ?? failure;
+                    if (error instanceof LoginError) end();
+                }
+            },
+            (sid, size, read) =>
+                sid === INBOX_SID ? this.#onReply(read()) : this.#subscriptions.get(sid)?.onMessage(size, read),
+        );
 
         const timer = setInterval(() => {
-            if (++this.#unansweredPings > PINGS_MAX)
-                fail(new Error('The server does not reply.'));
-            else if (this.online)
-                this.#ping().catch(() => {}); // `end` reports the loss of the connection.
+            if (++this.#unansweredPings > PINGS_MAX) fail(new Error('The server does not reply.'));
+            else if (this.online) this.#ping().catch(() => {}); // `end` reports the loss of the connection.
         }, PING_MS);
         this.#socket = socket;
         this.#unansweredPings = 0;
@@ -221,17 +222,23 @@ export class Connection extends EventTarget {
     }
 
     async #logIn() {
-        if (this.#login === undefined && this.info.auth_required)
-            throw new LoginError('');
+        if (this.#login === undefined && this.info.auth_required) throw new LoginError('');
         const fields = await this.#login?.fields(this.info.nonce ?? '');
-        this.#send(`CONNECT ${JSON.stringify({
-            verbose: false, protocol: 1, headers: true, no_responders: true, name: 'midge console', lang: 'javascript', ...fields,
-        })}`);
+        this.#send(
+            `CONNECT ${JSON.stringify({
+                verbose: false,
+                protocol: 1,
+                headers: true,
+                no_responders: true,
+                name: 'midge console',
+                lang: 'javascript',
+                ...fields,
+            })}`,
+        );
         await this.#ping();
         this.#send(`SUB ${this.#inbox}.* ${INBOX_SID}`);
         await this.#ping();
-        for (const [sid, { subject }] of this.#subscriptions)
-            this.#send(`SUB ${subject} ${sid}`);
+        for (const [sid, { subject }] of this.#subscriptions) this.#send(`SUB ${subject} ${sid}`);
         this.forgetDenials();
         this.online = true;
         this.dispatchEvent(new Event('change'));
@@ -242,8 +249,7 @@ export class Connection extends EventTarget {
         const request = this.#requests.get(reply.subject);
         if (reply.status === NO_RESPONDERS && reply.data.length === 0)
             request?.reject(new NoRespondersError(`Nobody listens on ${request.subject}.`));
-        else
-            request?.resolve(reply);
+        else request?.resolve(reply);
     }
 
     /**
@@ -251,17 +257,24 @@ export class Connection extends EventTarget {
      * @param {string} text
      */
     #onError(text) {
-        const [, action, quoted] = /^Permissions Violation for (Publish|Subscription) to "((?:[^"\\]|\\.)*)"/.exec(text) ?? [];
+        const [, action, quoted] =
+            /^Permissions Violation for (Publish|Subscription) to "((?:[^"\\]|\\.)*)"/.exec(text) ?? [];
         if (action === undefined)
-            return /authorization|authentication (expired|revoked)/i.test(text) ? new LoginError(text) : new Error(text);
+            return /authorization|authentication (expired|revoked)/i.test(text)
+                ? new LoginError(text)
+                : new Error(text);
         const subject = unquote(quoted);
         if (subject === `${this.#inbox}.*`)
-            return new LoginError(`You may not subscribe to ${subject}, where replies arrive. Enter an inbox prefix that you may use.`);
+            return new LoginError(
+                `You may not subscribe to ${subject}, where replies arrive. Enter an inbox prefix that you may use.`,
+            );
         if (action === 'Publish') {
             this.#denied.add(subject);
             this.#requests.forEach((r) => r.subject === subject && r.reject(new PermissionError('publish', subject)));
         } else {
-            this.#subscriptions.forEach((s) => s.subject === subject && s.onError(new PermissionError('subscribe', subject)));
+            this.#subscriptions.forEach(
+                (s) => s.subject === subject && s.onError(new PermissionError('subscribe', subject)),
+            );
         }
         return undefined;
     }
@@ -286,8 +299,7 @@ export class Connection extends EventTarget {
         for (let pause = 100; !(failure instanceof LoginError); pause = Math.min(2 * pause, RETRY_MAX_MS)) {
             await new Promise((done) => setTimeout(done, pause));
             try {
-                if (!this.#closed)
-                    await this.#dial();
+                if (!this.#closed) await this.#dial();
                 return;
             } catch (error) {
                 failure = error;

@@ -5,7 +5,14 @@ import { commandLine } from '../text/shell.js';
 import { NoRespondersError, PermissionError } from './connection.js';
 import { header, readHeaders } from './protocol.js';
 
-export const ERRORS = { unavailable: 10008, noConsumer: 10014, noMessage: 10037, noStream: 10059, wrongSequence: 10071, sequenceInFlight: 10164 };
+export const ERRORS = {
+    unavailable: 10008,
+    noConsumer: 10014,
+    noMessage: 10037,
+    noStream: 10059,
+    wrongSequence: 10071,
+    sequenceInFlight: 10164,
+};
 const ELECTION_MS = 4000;
 const DIRECT_HEADERS = ['Nats-Stream', 'Nats-Subject', 'Nats-Sequence', 'Nats-Time-Stamp'];
 
@@ -26,7 +33,9 @@ export const hasCode = (error, ...codes) => error instanceof ApiError && codes.i
  */
 export function token(name) {
     if (!name || /[ \t\r\n\f.*>/\\]/.test(name))
-        throw new Error(name ? `"${name}" is not a name. A name has no spaces, and none of . * > / \\` : 'Enter a name.');
+        throw new Error(
+            name ? `"${name}" is not a name. A name has no spaces, and none of . * > / \\` : 'Enter a name.',
+        );
     return name;
 }
 
@@ -43,18 +52,18 @@ export async function mapSome(items, work) {
     const queue = items.entries();
     /** @type {unknown[]} */
     const errors = [];
-    await Promise.all(Array.from({ length: 32 }, async () => {
-        for (const [i, item] of queue) {
-            try {
-                if (errors.length === 0)
-                    results[i] = await work(item);
-            } catch (error) {
-                errors.push(error);
+    await Promise.all(
+        Array.from({ length: 32 }, async () => {
+            for (const [i, item] of queue) {
+                try {
+                    if (errors.length === 0) results[i] = await work(item);
+                } catch (error) {
+                    errors.push(error);
+                }
             }
-        }
-    }));
-    if (errors.length > 0)
-        throw errors[0];
+        }),
+    );
+    if (errors.length > 0) throw errors[0];
     return results;
 }
 
@@ -92,7 +101,12 @@ export class JetStream {
      */
     command(name, operands, options = {}, input = undefined) {
         const { domain, inbox } = this.#options;
-        return commandLine(name, operands, { ...options, 'js-domain': domain || undefined, 'inbox-prefix': inbox || undefined }, input);
+        return commandLine(
+            name,
+            operands,
+            { ...options, 'js-domain': domain || undefined, 'inbox-prefix': inbox || undefined },
+            input,
+        );
     }
 
     /**
@@ -104,13 +118,11 @@ export class JetStream {
      * @returns {Promise<any>}
      */
     async request(subject, data, options) {
-        for (const end = Date.now() + (this.#nc.info.cluster ? options?.timeout ?? ELECTION_MS : 0); ;) {
+        for (const end = Date.now() + (this.#nc.info.cluster ? (options?.timeout ?? ELECTION_MS) : 0); ;) {
             try {
                 const reply = parseObject(decode((await this.#nc.request(subject, data, options)).data));
-                if (reply === undefined)
-                    throw new Error(`A subscriber of ${subject} has replied, and not JetStream.`);
-                if (reply.error !== undefined)
-                    throw new ApiError(reply.error);
+                if (reply === undefined) throw new Error(`A subscriber of ${subject} has replied, and not JetStream.`);
+                if (reply.error !== undefined) throw new ApiError(reply.error);
                 return reply;
             } catch (error) {
                 if (Date.now() >= end || !(error instanceof NoRespondersError || hasCode(error, ERRORS.unavailable)))
@@ -144,7 +156,10 @@ export class JetStream {
      */
     async list(endpoint, member, body) {
         const first = await this.call(endpoint, { ...body, offset: 0 });
-        const offsets = Array.from({ length: Math.ceil(first.total / first.limit) - 1 }, (_, i) => (i + 1) * first.limit);
+        const offsets = Array.from(
+            { length: Math.ceil(first.total / first.limit) - 1 },
+            (_, i) => (i + 1) * first.limit,
+        );
         const more = await mapSome(offsets, (offset) => this.call(endpoint, { ...body, offset }));
         return [first, ...more].flatMap((page) => page[member] ?? []);
     }
@@ -161,12 +176,16 @@ export class JetStream {
     async message({ config }, query) {
         try {
             const { message: m } = await this.call(`STREAM.MSG.GET.${config.name}`, query);
-            return { subject: m.subject, seq: BigInt(m.seq), time: m.time, data: fromBase64(m.data), ...readHeaders(fromBase64(m.hdrs)) };
+            return {
+                subject: m.subject,
+                seq: BigInt(m.seq),
+                time: m.time,
+                data: fromBase64(m.data),
+                ...readHeaders(fromBase64(m.hdrs)),
+            };
         } catch (error) {
-            if (hasCode(error, ERRORS.noMessage))
-                return undefined;
-            if (error instanceof PermissionError && config.allow_direct)
-                return this.#directMessage(config.name, query);
+            if (hasCode(error, ERRORS.noMessage)) return undefined;
+            if (error instanceof PermissionError && config.allow_direct) return this.#directMessage(config.name, query);
             throw error;
         }
     }
@@ -195,8 +214,7 @@ export class JetStream {
         const [, subject, seq, time] = DIRECT_HEADERS.map((name) => header(added, name));
         if (subject !== undefined && seq !== undefined && time !== undefined)
             return { subject, seq: BigInt(parse(seq)), time, data: m.data, headers: m.headers };
-        if (m.status === 404)
-            return undefined;
+        if (m.status === 404) return undefined;
         throw new Error(`A direct get has failed with status ${m.status}.`);
     }
 }

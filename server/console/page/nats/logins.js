@@ -45,8 +45,7 @@ function checksum(bytes) {
     let crc = 0;
     for (const byte of bytes) {
         crc ^= byte << 8;
-        for (let bit = 0; bit < 8; bit++)
-            crc = ((crc << 1) ^ (crc & 0x8000 ? 0x1021 : 0)) & 0xffff;
+        for (let bit = 0; bit < 8; bit++) crc = ((crc << 1) ^ (crc & 0x8000 ? 0x1021 : 0)) & 0xffff;
     }
     return Uint8Array.of(crc & 0xff, crc >> 8);
 }
@@ -60,7 +59,10 @@ async function importSeed(seed) {
     if (`${checksum(raw.subarray(0, 34))}` !== `${raw.subarray(34)}`)
         throw new Error('The seed in this file is damaged.');
     const pkcs8 = concat([PKCS8_HEAD, raw.subarray(2, 34)]);
-    const { x } = await crypto.subtle.exportKey('jwk', await crypto.subtle.importKey('pkcs8', pkcs8, 'Ed25519', true, ['sign']));
+    const { x } = await crypto.subtle.exportKey(
+        'jwk',
+        await crypto.subtle.importKey('pkcs8', pkcs8, 'Ed25519', true, ['sign']),
+    );
     const prefixed = concat([Uint8Array.of(USER_PREFIX), fromBase64(x)]);
     return {
         nkey: toBase32(concat([prefixed, checksum(prefixed)])),
@@ -80,8 +82,7 @@ export async function fileLogin(text) {
     const seed = lines.find((line) => /^SU[A-Z2-7]{56}$/.test(line));
     const name = jwt && `${claimsOf(jwt)?.name ?? 'user'}`;
     if (seed === undefined) {
-        if (jwt === undefined)
-            throw new Error('This file has neither a user\'s JWT nor a user\'s seed.');
+        if (jwt === undefined) throw new Error("This file has neither a user's JWT nor a user's seed.");
         return { name, fields: async () => ({ jwt }) };
     }
     const { nkey, key } = await importSeed(seed);

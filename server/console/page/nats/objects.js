@@ -19,8 +19,7 @@ const digestOf = async (bytes) => `SHA-256=${toBase64Url(await crypto.subtle.dig
  */
 export function recordOf(message) {
     const record = message && parseObject(decode(message.data));
-    if (typeof record?.name !== 'string' || record.deleted)
-        return undefined;
+    if (typeof record?.name !== 'string' || record.deleted) return undefined;
     return { ...record, name: record.name, nuid: `${record.nuid ?? ''}`, size: Number(record.size ?? 0) };
 }
 
@@ -42,10 +41,16 @@ export class ObjectStore {
      * @param {string} name
      */
     async find(name) {
-        const { js } = this.#context, info = await js.streamInfo(this.stream);
-        const forms = [encode(name), ...(/^[\0-\xff]*$/.test(name) ? [Uint8Array.from(name, (letter) => letter.charCodeAt(0))] : [])];
+        const { js } = this.#context,
+            info = await js.streamInfo(this.stream);
+        const forms = [
+            encode(name),
+            ...(/^[\0-\xff]*$/.test(name) ? [Uint8Array.from(name, (letter) => letter.charCodeAt(0))] : []),
+        ];
         const subjects = [...new Set(forms.map((form) => `$O.${this.bucket}.M.${toBase64Url(form)}`))];
-        const [message, other] = await Promise.all(subjects.map((subject) => js.message(info, { last_by_subj: subject })));
+        const [message, other] = await Promise.all(
+            subjects.map((subject) => js.message(info, { last_by_subj: subject })),
+        );
         const last = (other?.seq ?? 0n) > (message?.seq ?? 0n) ? other : message;
         return { subject: last?.subject ?? subjects[0], message: last };
     }
@@ -62,15 +67,27 @@ export class ObjectStore {
         const chunk = nc.info.max_payload > 0 ? Math.min(CHUNK, nc.info.max_payload) : CHUNK;
         const offsets = Array.from({ length: Math.ceil(bytes.length / chunk) }, (_, i) => i * chunk);
         const record = {
-            name, bucket: this.bucket, nuid: randomToken(), size: bytes.length, chunks: offsets.length,
-            digest: await digestOf(bytes), mtime: new Date().toISOString(), options: { max_chunk_size: chunk },
+            name,
+            bucket: this.bucket,
+            nuid: randomToken(),
+            size: bytes.length,
+            chunks: offsets.length,
+            digest: await digestOf(bytes),
+            mtime: new Date().toISOString(),
+            options: { max_chunk_size: chunk },
         };
-        let earlier, recording = false;
+        let earlier,
+            recording = false;
         try {
             // A chunk that was sent again could be stored out of order, so these requests are never repeated.
             let stored = 0;
             await mapSome(offsets, async (at) => {
-                const reply = parseObject(decode((await nc.request(this.#chunks(record), bytes.subarray(at, at + chunk), { timeout: 60000 })).data));
+                const reply = parseObject(
+                    decode(
+                        (await nc.request(this.#chunks(record), bytes.subarray(at, at + chunk), { timeout: 60000 }))
+                            .data,
+                    ),
+                );
                 if (reply?.seq === undefined || reply.error !== undefined)
                     throw new Error(`A chunk was refused: ${reply?.error?.description}`);
                 onProgress(++stored / offsets.length);
@@ -81,7 +98,9 @@ export class ObjectStore {
         } catch (error) {
             // Without a reply the record may be stored, and then needs its chunks.
             if (!(recording && error instanceof NoReplyError))
-                await this.#purge(record).catch((cause) => console.warn('The chunks of a failed upload remain.', cause));
+                await this.#purge(record).catch((cause) =>
+                    console.warn('The chunks of a failed upload remain.', cause),
+                );
             throw error;
         }
         await this.#purge(recordOf(earlier.message));
@@ -93,14 +112,14 @@ export class ObjectStore {
      * @param {(done: number) => void} onProgress
      */
     async get(record, onProgress) {
-        const { js } = this.#context, info = await js.streamInfo(this.stream);
+        const { js } = this.#context,
+            info = await js.streamInfo(this.stream);
         const chunks = [];
         let size = 0;
         for await (const { data } of forward(js, info, this.#chunks(record), 1n, BigInt(info.state.last_seq))) {
             chunks.push(data);
             size += data.length;
-            if (size >= record.size)
-                break;
+            if (size >= record.size) break;
             onProgress(size / record.size);
         }
         const bytes = concat(chunks);
@@ -114,7 +133,11 @@ export class ObjectStore {
         const record = recordOf(message);
         // A purge of chunks that do not exist tests the right, before the record is gone.
         await this.#purge(record?.nuid ? { nuid: randomToken() } : undefined);
-        await this.#write(message.subject, { ...record, deleted: true, size: 0, chunks: 0, digest: undefined }, message);
+        await this.#write(
+            message.subject,
+            { ...record, deleted: true, size: 0, chunks: 0, digest: undefined },
+            message,
+        );
         await this.#purge(record);
     }
 
@@ -130,13 +153,16 @@ export class ObjectStore {
      * @param {StoredMessage | undefined} earlier
      */
     #write(subject, record, earlier) {
-        return this.#context.js.request(subject, encode(stringify(record)),
-            { headers: [['Nats-Rollup', 'sub'], ['Nats-Expected-Last-Subject-Sequence', `${earlier?.seq ?? 0}`]] });
+        return this.#context.js.request(subject, encode(stringify(record)), {
+            headers: [
+                ['Nats-Rollup', 'sub'],
+                ['Nats-Expected-Last-Subject-Sequence', `${earlier?.seq ?? 0}`],
+            ],
+        });
     }
 
     /** @param {{ nuid: string } | undefined} record A link has no chunks. */
     async #purge(record) {
-        if (record?.nuid)
-            await this.#context.js.call(`STREAM.PURGE.${this.stream}`, { filter: this.#chunks(record) });
+        if (record?.nuid) await this.#context.js.call(`STREAM.PURGE.${this.stream}`, { filter: this.#chunks(record) });
     }
 }

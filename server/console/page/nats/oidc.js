@@ -17,7 +17,11 @@ const redirectUri = () => location.origin + location.pathname;
  * @param {Record<string, string>} [form] is sent by POST
  */
 async function fetchJson(url, form) {
-    const request = { credentials: /** @type {const} */ ('omit'), signal: AbortSignal.timeout(TIMEOUT_MS), ...form && { method: 'POST', body: new URLSearchParams(form) } };
+    const request = {
+        credentials: /** @type {const} */ ('omit'),
+        signal: AbortSignal.timeout(TIMEOUT_MS),
+        ...(form && { method: 'POST', body: new URLSearchParams(form) }),
+    };
     const response = await fetch(url, request).catch(() => {
         throw new Error(`${url} cannot be reached, or does not allow requests from ${location.origin}.`);
     });
@@ -33,13 +37,14 @@ export const configuredIssuers = async () => (await fetchJson('settings.json')).
 /** @param {Issuer} issuer */
 async function discover({ issuer, discovery_url: url }) {
     const { issuer: named, authorization_endpoint: authorization, token_endpoint: token } = await fetchJson(url);
-    if (named !== issuer)
-        throw new Error(`${url} describes another issuer than ${issuer}.`);
+    if (named !== issuer) throw new Error(`${url} describes another issuer than ${issuer}.`);
     const endpoint = new URL(authorization);
     if (endpoint.protocol !== 'https:' && endpoint.origin !== new URL(url).origin)
         throw new Error(`The authorization endpoint of ${issuer} does not use https.`);
     if (![issuer, url].some((allowed) => URL.parse(allowed)?.origin === new URL(token).origin))
-        throw new Error(`The token endpoint ${token} has another origin than its issuer, which the console's content policy does not allow.`);
+        throw new Error(
+            `The token endpoint ${token} has another origin than its issuer, which the console's content policy does not allow.`,
+        );
     return { endpoint, token: `${token}` };
 }
 
@@ -48,12 +53,19 @@ async function discover({ issuer, discovery_url: url }) {
  * @param {Issuer} issuer
  */
 export async function beginSignIn(issuer) {
-    const { endpoint } = await discover(issuer), verifier = randomToken(32), state = randomToken(16);
+    const { endpoint } = await discover(issuer),
+        verifier = randomToken(32),
+        state = randomToken(16);
     const query = {
-        response_type: 'code', client_id: issuer.client_id, redirect_uri: redirectUri(), scope: issuer.scopes.join(' ') || 'openid', state,
-        code_challenge: toBase64Url(await crypto.subtle.digest('SHA-256', encode(verifier))).replaceAll('=', ''), code_challenge_method: 'S256',
+        response_type: 'code',
+        client_id: issuer.client_id,
+        redirect_uri: redirectUri(),
+        scope: issuer.scopes.join(' ') || 'openid',
+        state,
+        code_challenge: toBase64Url(await crypto.subtle.digest('SHA-256', encode(verifier))).replaceAll('=', ''),
+        code_challenge_method: 'S256',
         // Some issuers choose the audience of the access token by this parameter, and the others ignore it.
-        ...!issuer.audiences.includes(issuer.client_id) && { audience: issuer.audiences[0] },
+        ...(!issuer.audiences.includes(issuer.client_id) && { audience: issuer.audiences[0] }),
     };
     Object.entries(query).forEach(([name, value]) => endpoint.searchParams.set(name, value));
     sessionStorage.setItem(PENDING, JSON.stringify({ issuer: issuer.issuer, verifier, state, view: location.hash }));
@@ -65,7 +77,9 @@ export async function beginSignIn(issuer) {
  * @type {(issuer: Issuer, grant: Config) => string}
  */
 function tokenOf({ audiences }, grant) {
-    const token = [grant.access_token, grant.id_token].find((jwt) => [claimsOf(`${jwt}`)?.aud].flat().some((aud) => audiences.includes(aud)));
+    const token = [grant.access_token, grant.id_token].find((jwt) =>
+        [claimsOf(`${jwt}`)?.aud].flat().some((aud) => audiences.includes(aud)),
+    );
     if (token === undefined)
         throw new Error(`The issuer has returned no JWT for the audience ${audiences.join(' or ')}.`);
     return token;
@@ -80,21 +94,34 @@ export const hasReturned = () => new URLSearchParams(location.search).has('state
  * @returns {Promise<Login>}
  */
 export async function finishSignIn(issuers) {
-    const response = new URLSearchParams(location.search), pending = parseObject(sessionStorage.getItem(PENDING) ?? '');
+    const response = new URLSearchParams(location.search),
+        pending = parseObject(sessionStorage.getItem(PENDING) ?? '');
     sessionStorage.removeItem(PENDING);
     history.replaceState(null, '', redirectUri() + (pending?.view ?? ''));
     const issuer = issuers.find((known) => known.issuer === pending?.issuer);
-    if (issuer === undefined || response.get('state') !== pending?.state || (response.get('iss') ?? issuer.issuer) !== issuer.issuer)
+    if (
+        issuer === undefined ||
+        response.get('state') !== pending?.state ||
+        (response.get('iss') ?? issuer.issuer) !== issuer.issuer
+    )
         throw new Error('This response does not belong to a sign-in that was begun in this tab. Sign in again.');
     if (!response.has('code'))
-        throw new Error(`The issuer has refused the sign-in: ${response.get('error_description') ?? response.get('error')}`);
+        throw new Error(
+            `The issuer has refused the sign-in: ${response.get('error_description') ?? response.get('error')}`,
+        );
 
     const endpoint = (await discover(issuer)).token;
     /** @type {(form: Record<string, string>) => Promise<Config>} */
     const exchange = (form) => fetchJson(endpoint, { client_id: issuer.client_id, ...form });
-    const grant = await exchange({ grant_type: 'authorization_code', code: response.get('code') ?? '', redirect_uri: redirectUri(), code_verifier: pending.verifier });
+    const grant = await exchange({
+        grant_type: 'authorization_code',
+        code: response.get('code') ?? '',
+        redirect_uri: redirectUri(),
+        code_verifier: pending.verifier,
+    });
     const claims = { ...claimsOf(tokenOf(issuer, grant)), ...claimsOf(`${grant.id_token}`) };
-    let token = tokenOf(issuer, grant), refreshToken = grant.refresh_token;
+    let token = tokenOf(issuer, grant),
+        refreshToken = grant.refresh_token;
 
     /** @returns {Promise<void>} */
     const renew = async () => {
@@ -102,5 +129,9 @@ export async function finishSignIn(issuers) {
         refreshToken = fresh.refresh_token ?? refreshToken;
         token = tokenOf(issuer, fresh);
     };
-    return { name: `${claims.preferred_username ?? claims.email ?? claims.sub}`, fields: async () => ({ auth_token: token }), renew: refreshToken && renew };
+    return {
+        name: `${claims.preferred_username ?? claims.email ?? claims.sub}`,
+        fields: async () => ({ auth_token: token }),
+        renew: refreshToken && renew,
+    };
 }

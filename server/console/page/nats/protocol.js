@@ -15,8 +15,7 @@ export function checkSubject(subject, { wildcards = false } = {}) {
     if (!wildcards && (tokens.includes('*') || tokens.includes('>')))
         throw new Error(`"${subject}" has a wildcard, which only a subscription or a filter can have.`);
     // The server closes a connection whose line exceeds max_control_line, which is 4,096 bytes by default.
-    if (encode(subject).length > 3900)
-        throw new Error('The subject is too long.');
+    if (encode(subject).length > 3900) throw new Error('The subject is too long.');
 }
 
 /**
@@ -28,10 +27,12 @@ export function readHeaders(block) {
     const status = /^NATS\/1\.0 +(\d{3})/.exec(first)?.[1];
     return {
         status: status === undefined ? undefined : Number(status),
-        headers: lines.filter((line) => line !== '').map((line) => {
-            const colon = line.indexOf(':');
-            return colon < 0 ? [line, ''] : [line.slice(0, colon), line.slice(colon + 1).trim()];
-        }),
+        headers: lines
+            .filter((line) => line !== '')
+            .map((line) => {
+                const colon = line.indexOf(':');
+                return colon < 0 ? [line, ''] : [line.slice(0, colon), line.slice(colon + 1).trim()];
+            }),
     };
 }
 
@@ -49,7 +50,11 @@ export function writePublish({ subject, reply, headers, data }, maxPayload) {
         if (!/^[!-9;-~]+$/.test(name) || /[\r\n]/.test(value))
             throw new Error(`"${name}" is not a header. Write each as "Name: value" on a line of its own.`);
     }
-    const block = encode(headers.length === 0 ? '' : `NATS/1.0\r\n${headers.map(([name, value]) => `${name}: ${value}\r\n`).join('')}\r\n`);
+    const block = encode(
+        headers.length === 0
+            ? ''
+            : `NATS/1.0\r\n${headers.map(([name, value]) => `${name}: ${value}\r\n`).join('')}\r\n`,
+    );
     const total = block.length + data.length;
     if (maxPayload >= 0 && total > maxPayload)
         throw new Error(`The message has ${total} bytes, and the server allows ${maxPayload}.`);
@@ -81,11 +86,9 @@ export class Reader {
     add(piece) {
         this.#pieces.push(piece);
         this.#length += piece.length;
-        if (this.#length < this.#needed)
-            return;
+        if (this.#length < this.#needed) return;
         let rest = this.#pieces.length === 1 ? piece : concat(this.#pieces);
-        for (let used = this.#take(rest); used > 0; used = this.#take(rest))
-            rest = rest.subarray(used);
+        for (let used = this.#take(rest); used > 0; used = this.#take(rest)) rest = rest.subarray(used);
         this.#pieces = rest.length > 0 ? [rest] : [];
         this.#length = rest.length;
     }
@@ -97,8 +100,7 @@ export class Reader {
     #take(bytes) {
         const start = bytes.indexOf(LF) + 1;
         this.#needed = 0;
-        if (start === 0)
-            return 0;
+        if (start === 0) return 0;
         const line = decode(bytes.subarray(0, start - 2));
         const [verb, subject, sid, ...more] = line.split(/ +/);
         if (verb !== 'MSG' && verb !== 'HMSG') {
@@ -111,8 +113,12 @@ export class Reader {
             this.#needed = end + 2;
             return 0;
         }
-        this.#onMessage(sid, end - start, () =>
-            ({ subject, reply: more[0], data: bytes.slice(body, end), ...readHeaders(bytes.subarray(start, body)) }));
+        this.#onMessage(sid, end - start, () => ({
+            subject,
+            reply: more[0],
+            data: bytes.slice(body, end),
+            ...readHeaders(bytes.subarray(start, body)),
+        }));
         return end + 2;
     }
 }

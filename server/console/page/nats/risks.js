@@ -9,8 +9,11 @@ import { ERRORS, hasCode } from './jetstream.js';
 
 /** The kinds of risk, the gravest first. */
 export const HEADLINES = {
-    removes: 'This change can remove messages.', moves: 'This change takes messages out of a queue.', seals: 'This seals the stream for good.',
-    repeats: 'This change can copy messages again.', final: 'This change cannot be undone.',
+    removes: 'This change can remove messages.',
+    moves: 'This change takes messages out of a queue.',
+    seals: 'This seals the stream for good.',
+    repeats: 'This change can copy messages again.',
+    final: 'This change cannot be undone.',
 };
 
 /** @typedef {{ kind: keyof typeof HEADLINES, text: string }} Risk */
@@ -38,8 +41,13 @@ const originsOf = (holder) => list(holder?.mirror ? [holder.mirror] : holder?.so
 const originKey = (source) => `${source.name} ${source.external?.api ?? ''}`;
 
 /** @type {(source: Config) => string} A server takes a source for a new one if any of these differ. */
-const sourceKey = (source) => stringify([originKey(source), source.filter_subject || '>',
-    list(source.subject_transforms).map(({ src, dest }) => [src || '', dest || '']), source.consumer?.name ?? '']);
+const sourceKey = (source) =>
+    stringify([
+        originKey(source),
+        source.filter_subject || '>',
+        list(source.subject_transforms).map(({ src, dest }) => [src || '', dest || '']),
+        source.consumer?.name ?? '',
+    ]);
 
 /** @type {(info?: StreamInfo) => boolean} */
 const isQueue = (info) => ['workqueue', 'interest'].includes(info?.config.retention);
@@ -53,82 +61,121 @@ function newSources(info, after) {
 /** @type {(info: StreamInfo | undefined, after: Config) => Config[]} the infos of the sources that end before they have caught up */
 function endedSources(info, after) {
     const has = new Set(after.sealed && !info?.config.sealed ? [] : originsOf(after).map(sourceKey));
-    const ended = new Set(originsOf(info?.config).filter((source) => !has.has(sourceKey(source))).map(originKey));
+    const ended = new Set(
+        originsOf(info?.config)
+            .filter((source) => !has.has(sourceKey(source)))
+            .map(originKey),
+    );
     return originsOf(info).filter((state) => ended.has(originKey(state)) && (state.lag > 0 || state.error));
 }
 
 /** @type {(info: StreamInfo, after: Config) => Generator<Risk>} */
 function* limitRisks({ config: before, state, ts }, after) {
-    const lowered = (/** @type {string} */ key) => number(after[key]) > 0 && !(number(before[key]) > 0 && before[key] <= after[key]);
+    const lowered = (/** @type {string} */ key) =>
+        number(after[key]) > 0 && !(number(before[key]) > 0 && before[key] <= after[key]);
     const [most, mostBytes, each] = [after.max_msgs, after.max_bytes, after.max_msgs_per_subject].map(number);
-    const all = plural(state.messages, 'message'), age = Math.floor((Date.parse(ts ?? '') - Date.parse(state.first_ts)) / 1000);
+    const all = plural(state.messages, 'message'),
+        age = Math.floor((Date.parse(ts ?? '') - Date.parse(state.first_ts)) / 1000);
     // A stream that refuses new messages at a limit loses only what exceeds it when it is set. The margin is for those that arrive until then.
-    const harmless = (/** @type {number} */ used, /** @type {number} */ limit) => after.discard === 'new' && used <= limit / 2;
+    const harmless = (/** @type {number} */ used, /** @type {number} */ limit) =>
+        after.discard === 'new' && used <= limit / 2;
     const texts = [
-        lowered('max_msgs') && !harmless(state.messages, most) &&
+        lowered('max_msgs') &&
+            !harmless(state.messages, most) &&
             `It removes ${Math.max(0, state.messages - most)} of its ${all} now, and never keeps more than ${most}.`,
-        lowered('max_bytes') && !harmless(state.bytes, mostBytes) &&
+        lowered('max_bytes') &&
+            !harmless(state.bytes, mostBytes) &&
             `It removes ${size(Math.max(0, state.bytes - mostBytes))} of its ${size(state.bytes)} now, and never keeps more than ${size(mostBytes)}.`,
-        lowered('max_age') && `It removes each message at the age of ${writeDuration(Math.ceil(number(after.max_age)))}. ` +
-            `It has ${all}${state.messages > 0 && age > 0 ? `, and the oldest is ${writeDuration(BigInt(age) * 1000_000_000n)} old` : ''}.`,
-        lowered('max_msgs_per_subject') && `It keeps only the last ${each} of each subject, and removes at least ` +
-            `${Math.max(0, state.messages - each * (state.num_subjects ?? state.messages))} of its ${all} now.`,
-        after.retention === 'interest' && before.retention !== 'interest' && `It removes those of its ${all} that no consumer still needs.`,
-        number(after.first_seq) > number(before.first_seq) && 'The Go server removes the messages before a raised first_seq.',
+        lowered('max_age') &&
+            `It removes each message at the age of ${writeDuration(Math.ceil(number(after.max_age)))}. ` +
+                `It has ${all}${state.messages > 0 && age > 0 ? `, and the oldest is ${writeDuration(BigInt(age) * 1000_000_000n)} old` : ''}.`,
+        lowered('max_msgs_per_subject') &&
+            `It keeps only the last ${each} of each subject, and removes at least ` +
+                `${Math.max(0, state.messages - each * (state.num_subjects ?? state.messages))} of its ${all} now.`,
+        after.retention === 'interest' &&
+            before.retention !== 'interest' &&
+            `It removes those of its ${all} that no consumer still needs.`,
+        number(after.first_seq) > number(before.first_seq) &&
+            'The Go server removes the messages before a raised first_seq.',
         ((before.discard === 'new' && after.discard !== 'new' && !after.sealed && most + mostBytes > 0) ||
             (before.discard_new_per_subject && !after.discard_new_per_subject && each > 0)) &&
-            `At a limit it removes the oldest messages instead of refusing new ones. It has ${all}.`];
-    for (const text of texts.filter(Boolean))
-        yield { kind: 'removes', text };
+            `At a limit it removes the oldest messages instead of refusing new ones. It has ${all}.`,
+    ];
+    for (const text of texts.filter(Boolean)) yield { kind: 'removes', text };
 }
 
 /** @type {(info: StreamInfo, after: Config) => Generator<Risk>} */
 function* finalRisks({ config: before, mirror }, after) {
-    const seals = after.sealed && !before.sealed, left = number(after.num_replicas) || 1;
-    if (seals)
-        yield { kind: 'seals', text: 'A sealed stream never takes or removes a message again.' };
+    const seals = after.sealed && !before.sealed,
+        left = number(after.num_replicas) || 1;
+    if (seals) yield { kind: 'seals', text: 'A sealed stream never takes or removes a message again.' };
     for (const key of FINAL_SWITCHES.slice(seals ? 2 : 0).filter((name) => after[name] && !before[name]))
         yield { kind: 'final', text: `${key} cannot be turned off again.` };
     if (number(after.first_seq) < number(before.first_seq))
         yield { kind: 'final', text: 'first_seq cannot be raised again.' };
     if (left < before.num_replicas)
-        yield { kind: 'final', text: `${before.num_replicas - left} of its ${before.num_replicas} replicas are deleted.` };
+        yield {
+            kind: 'final',
+            text: `${before.num_replicas - left} of its ${before.num_replicas} replicas are deleted.`,
+        };
     if (before.mirror && !after.mirror)
-        yield { kind: 'final', text: `It can never be a mirror of ${before.mirror.name} again, and lags by ${plural(mirror?.lag ?? 0, 'message')}.` };
+        yield {
+            kind: 'final',
+            text: `It can never be a mirror of ${before.mirror.name} again, and lags by ${plural(mirror?.lag ?? 0, 'message')}.`,
+        };
 }
 
 /** @type {(info: StreamInfo | undefined, after: Config, origins: Origins) => Generator<Risk>} */
 function* sourceRisks(info, after, origins) {
-    const held = info?.state.messages ?? 0, had = new Set(originsOf(info?.config).map(originKey)), has = new Set(originsOf(after).map(originKey));
+    const held = info?.state.messages ?? 0,
+        had = new Set(originsOf(info?.config).map(originKey)),
+        has = new Set(originsOf(after).map(originKey));
     const trims = number(after.max_msgs_per_subject) > 0 && !after.discard_new_per_subject;
-    let messages = held, bytes = info?.state.bytes ?? 0;
+    let messages = held,
+        bytes = info?.state.bytes ?? 0;
     for (const source of newSources(info, after)) {
-        const origin = origins.get(sourceKey(source)), state = origin?.info?.state, replaces = had.has(originKey(source));
-        if (origin === undefined || (state ? state.messages === 0 : !replaces || origin.absent))
-            continue;
+        const origin = origins.get(sourceKey(source)),
+            state = origin?.info?.state,
+            replaces = had.has(originKey(source));
+        if (origin === undefined || (state ? state.messages === 0 : !replaces || origin.absent)) continue;
         messages += state?.messages ?? Infinity;
         bytes += state?.bytes ?? Infinity;
         const amount = state ? `up to ${plural(state.messages, 'message')}` : 'the messages';
-        const full = after.discard !== 'new' && (messages > (number(after.max_msgs) || Infinity) || bytes > (number(after.max_bytes) || Infinity));
+        const full =
+            after.discard !== 'new' &&
+            (messages > (number(after.max_msgs) || Infinity) || bytes > (number(after.max_bytes) || Infinity));
         const drops = full || trims || number(after.max_age) > 0 || after.retention === 'interest';
         const again = origin.copied || (replaces && number(info?.state.last_seq) > held);
         if (origin.unclaimed > 0) {
-            yield { kind: drops ? 'removes' : 'moves', text: `It takes up to ${plural(origin.unclaimed, 'message')} out of ${source.name}, ` +
-                `where no consumer waits for them${drops ? ', and may not keep them all' : ''}.` };
+            yield {
+                kind: drops ? 'removes' : 'moves',
+                text:
+                    `It takes up to ${plural(origin.unclaimed, 'message')} out of ${source.name}, ` +
+                    `where no consumer waits for them${drops ? ', and may not keep them all' : ''}.`,
+            };
         }
-        if (again)
-            yield { kind: 'repeats', text: `It may copy ${amount} of ${source.name} a second time.` };
+        if (again) yield { kind: 'repeats', text: `It may copy ${amount} of ${source.name} a second time.` };
         if (held > 0 && (full || (again && trims)))
-            yield { kind: 'removes', text: `At its limits, ${amount} of ${source.name} may push some of its ${plural(held, 'message')} out.` };
+            yield {
+                kind: 'removes',
+                text: `At its limits, ${amount} of ${source.name} may push some of its ${plural(held, 'message')} out.`,
+            };
     }
     // A source that has waited for room goes on, and its messages then replace those of their subjects.
     const lag = originsOf(info).reduce((sum, state) => sum + number(state.lag), 0);
-    const raised = (/** @type {string} */ key) => number(info?.config[key]) > 0 && (number(after[key]) || Infinity) > info?.config[key];
+    const raised = (/** @type {string} */ key) =>
+        number(info?.config[key]) > 0 && (number(after[key]) || Infinity) > info?.config[key];
     if (lag > 0 && info?.config.discard === 'new' && trims && (raised('max_msgs') || raised('max_bytes')))
-        yield { kind: 'removes', text: `It now has room for ${plural(lag, 'message')} of its origins, which may push older ones out at max_msgs_per_subject.` };
+        yield {
+            kind: 'removes',
+            text: `It now has room for ${plural(lag, 'message')} of its origins, which may push older ones out at max_msgs_per_subject.`,
+        };
     for (const state of endedSources(info, after)) {
         if ((!info?.config.mirror && !has.has(originKey(state))) || isQueue(origins.get(originKey(state))?.info))
-            yield { kind: 'removes', text: `It has not copied ${state.error ? 'at least ' : ''}${plural(state.lag ?? 0, 'message')} of ${state.name}, which that stream may remove.` };
+            yield {
+                kind: 'removes',
+                text: `It has not copied ${state.error ? 'at least ' : ''}${plural(state.lag ?? 0, 'message')} of ${state.name}, which that stream may remove.`,
+            };
     }
 }
 
@@ -141,8 +188,11 @@ function* sourceRisks(info, after, origins) {
  */
 export function streamRisks(info, after, origins) {
     const kinds = Object.keys(HEADLINES);
-    return [...(info ? limitRisks(info, after) : []), ...sourceRisks(info, after, origins), ...(info ? finalRisks(info, after) : [])]
-        .sort((a, b) => kinds.indexOf(a.kind) - kinds.indexOf(b.kind));
+    return [
+        ...(info ? limitRisks(info, after) : []),
+        ...sourceRisks(info, after, origins),
+        ...(info ? finalRisks(info, after) : []),
+    ].sort((a, b) => kinds.indexOf(a.kind) - kinds.indexOf(b.kind));
 }
 
 /**
@@ -150,13 +200,18 @@ export function streamRisks(info, after, origins) {
  * @type {(js: Context['js'], info: StreamInfo, source: Config, origin?: StreamInfo) => Promise<boolean>}
  */
 async function holdsCopies(js, info, source, origin) {
-    const transforms = list(source.subject_transforms), own = origin?.config;
-    let patterns = transforms.length > 0 ? transforms.map(({ src, dest }) => `${dest || src || '>'}`.replace(/\$\d+|\{\{.*?\}\}/g, '*')) : [source.filter_subject || '>'];
+    const transforms = list(source.subject_transforms),
+        own = origin?.config;
+    let patterns =
+        transforms.length > 0
+            ? transforms.map(({ src, dest }) => `${dest || src || '>'}`.replace(/\$\d+|\{\{.*?\}\}/g, '*'))
+            : [source.filter_subject || '>'];
     if (`${patterns}` === '>' && own?.subjects?.length > 0 && !own?.sources && !own?.subject_transform)
         patterns = own?.subjects;
-    if (patterns.length > PROBES_MAX || info.config.subject_transform)
-        return true;
-    const found = await Promise.all(patterns.map((pattern) => js.message(info, { last_by_subj: pattern }).then(Boolean, () => true)));
+    if (patterns.length > PROBES_MAX || info.config.subject_transform) return true;
+    const found = await Promise.all(
+        patterns.map((pattern) => js.message(info, { last_by_subj: pattern }).then(Boolean, () => true)),
+    );
     return found.includes(true);
 }
 
@@ -170,19 +225,32 @@ async function holdsCopies(js, info, source, origin) {
 export async function loadOrigins(js, info, after, origins) {
     /** @type {(source: Config, verb: string) => Promise<any>} */
     const ask = ({ name, external }, verb) =>
-        js.request(external?.api ? `${external.api}.${verb}.${name}` : js.subject(`${verb}.${name}`), encode(''), { timeout: ORIGIN_MS });
+        js.request(external?.api ? `${external.api}.${verb}.${name}` : js.subject(`${verb}.${name}`), encode(''), {
+            timeout: ORIGIN_MS,
+        });
     /** @type {(source: Config) => Promise<Origin>} */
-    const describe = (source) => ask(source, 'STREAM.INFO').then((reply) => ({ info: reply }), (error) => ({ absent: hasCode(error, ERRORS.noStream) }))
-        .then((known) => ({ ...known, unclaimed: 0, copied: false }));
-    for (const state of endedSources(info, after))
-        origins.set(originKey(state), await describe(state));
+    const describe = (source) =>
+        ask(source, 'STREAM.INFO')
+            .then(
+                (reply) => ({ info: reply }),
+                (error) => ({ absent: hasCode(error, ERRORS.noStream) }),
+            )
+            .then((known) => ({ ...known, unclaimed: 0, copied: false }));
+    for (const state of endedSources(info, after)) origins.set(originKey(state), await describe(state));
     for (const source of newSources(info, after)) {
         const origin = await describe(source);
         if (origin.info && isQueue(origin.info)) {
-            const consumers = await ask(source, 'CONSUMER.LIST').then((reply) => list(reply.consumers), () => []);
-            origin.unclaimed = Math.max(0, consumers.reduce((left, c) => left - c.num_pending - c.num_ack_pending, origin.info.state.messages));
+            const consumers = await ask(source, 'CONSUMER.LIST').then(
+                (reply) => list(reply.consumers),
+                () => [],
+            );
+            origin.unclaimed = Math.max(
+                0,
+                consumers.reduce((left, c) => left - c.num_pending - c.num_ack_pending, origin.info.state.messages),
+            );
         }
-        origin.copied = info !== undefined && info.state.messages > 0 && await holdsCopies(js, info, source, origin.info);
+        origin.copied =
+            info !== undefined && info.state.messages > 0 && (await holdsCopies(js, info, source, origin.info));
         origins.set(sourceKey(source), origin);
     }
 }
@@ -193,7 +261,11 @@ export async function loadOrigins(js, info, after, origins) {
  */
 export function withSafeguards(before, after, expires = false) {
     const metadata = { ...after.metadata };
-    if (!Object.keys(metadata).some((key) => key.startsWith('midge.') && !COMMAND_KEYS.test(key) && metadata[key] !== before.metadata?.[key]))
+    if (
+        !Object.keys(metadata).some(
+            (key) => key.startsWith('midge.') && !COMMAND_KEYS.test(key) && metadata[key] !== before.metadata?.[key],
+        )
+    )
         return after;
     metadata['midge.pin'] ??= 'true';
     if (expires && metadata['midge.dead_letter'] && !before.metadata?.['midge.dead_letter'])

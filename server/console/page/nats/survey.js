@@ -24,14 +24,16 @@ async function survey({ js, signal }, found) {
         signal.throwIfAborted();
         /** @type {{ total: number, limit: number, streams: StreamInfo[] }} */
         const { total, limit, streams } = await js.call('STREAM.LIST', { offset: found.streams }, 10000);
-        const used = streams.filter(({ config, state }) => state.consumer_count > 0 && !config.name.startsWith('$MQTT_'));
-        const lists = await mapSome(used, ({ config }) => js.list(`CONSUMER.LIST.${config.name}`, 'consumers').catch((error) => {
-            if (error instanceof PermissionError)
-                found.denied = error;
-            else if (!hasCode(error, ERRORS.noStream))
-                throw error;
-            return [];
-        }));
+        const used = streams.filter(
+            ({ config, state }) => state.consumer_count > 0 && !config.name.startsWith('$MQTT_'),
+        );
+        const lists = await mapSome(used, ({ config }) =>
+            js.list(`CONSUMER.LIST.${config.name}`, 'consumers').catch((error) => {
+                if (error instanceof PermissionError) found.denied = error;
+                else if (!hasCode(error, ERRORS.noStream)) throw error;
+                return [];
+            }),
+        );
         found.consumers = found.consumers.concat(lists.flat());
         found.total = total;
         found.streams = Math.min(total, found.streams + limit);
@@ -73,8 +75,7 @@ export function consumerSurvey(context) {
             running = start();
             await Promise.race([running, new Promise((done) => setTimeout(done, FIRST_WAIT_MS))]);
         }
-        if (failure !== undefined)
-            throw failure;
+        if (failure !== undefined) throw failure;
         return shown;
     };
 }

@@ -38,8 +38,7 @@ export function concat(parts) {
 export function fromBase64(text = '') {
     const binary = atob(text.replaceAll('-', '+').replaceAll('_', '/'));
     const bytes = new Uint8Array(binary.length);
-    for (let i = 0; i < bytes.length; i++)
-        bytes[i] = binary.charCodeAt(i);
+    for (let i = 0; i < bytes.length; i++) bytes[i] = binary.charCodeAt(i);
     return bytes;
 }
 
@@ -53,7 +52,8 @@ export function toBase64Url(bytes) {
 }
 
 /** @type {(bytes: Bytes, between?: string) => string} */
-export const toHex = (bytes, between = '') => Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join(between);
+export const toHex = (bytes, between = '') =>
+    Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join(between);
 
 /** @type {(size?: number) => string} */
 export const randomToken = (size = 11) => toHex(crypto.getRandomValues(new Uint8Array(size)));

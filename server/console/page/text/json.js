@@ -6,10 +6,10 @@
  * @returns {any}
  */
 export function parse(text) {
-    if (!/\d{16}/.test(text))
-        return JSON.parse(text);
+    if (!/\d{16}/.test(text)) return JSON.parse(text);
     return JSON.parse(text, (_, value, { source = '' }) =>
-        typeof value === 'number' && !Number.isSafeInteger(value) && /^-?\d+$/.test(source) ? BigInt(source) : value);
+        typeof value === 'number' && !Number.isSafeInteger(value) && /^-?\d+$/.test(source) ? BigInt(source) : value,
+    );
 }
 
 /**
@@ -45,8 +45,7 @@ const INDENT_MAX = 32;
  */
 export function layOut(text) {
     try {
-        if (typeof JSON.parse(text) !== 'object')
-            return undefined;
+        if (typeof JSON.parse(text) !== 'object') return undefined;
     } catch {
         return undefined;
     }
@@ -61,8 +60,7 @@ export function layOut(text) {
             depth--;
             return { text: newLine() + token };
         }
-        if (token === ',' || token === ':')
-            return { text: token + (token === ',' ? newLine() : ' ') };
+        if (token === ',' || token === ':') return { text: token + (token === ',' ? newLine() : ' ') };
         return { text: token, kind: tokens[i + 1] === ':' ? 'key' : token[0] === '"' ? 'string' : 'literal' };
     });
 }

@@ -16,9 +16,8 @@ function printf(bytes) {
 
 /** @param {string} word */
 export function quote(word) {
-    if (/^[\w@%+:,./-][\w@%+=:,./-]*$/.test(word))
-        return word;
-    const inQuotes = `'${word.replaceAll('\'', '\'\\\'\'')}'`;
+    if (/^[\w@%+:,./-][\w@%+=:,./-]*$/.test(word)) return word;
+    const inQuotes = `'${word.replaceAll("'", "'\\''")}'`;
     return inQuotes.replace(new RegExp(INVISIBLE, 'gu'), (letter) => `'"$(${printf(encode(letter))})"'`);
 }
 
@@ -42,12 +41,16 @@ export function fitsOperand(body) {
  */
 export function commandLine(name, operands, options, input) {
     const flags = Object.entries(options).flatMap(([option, value]) =>
-        [value].flat().flatMap((v) => (v === undefined || v === false ? [] : v === true ? [`--${option}`] : [`--${option}`, quote(`${v}`)])));
+        [value]
+            .flat()
+            .flatMap((v) =>
+                v === undefined || v === false ? [] : v === true ? [`--${option}`] : [`--${option}`, quote(`${v}`)],
+            ),
+    );
     const words = operands.map((operand) => quote(`${operand}`));
     const ambiguous = operands.some((operand) => `${operand}`.startsWith('-'));
     const line = ['midge', name, ...(ambiguous ? [...flags, '--', ...words] : [...words, ...flags])].join(' ');
-    if (input === undefined)
-        return line;
+    if (input === undefined) return line;
     const text = asText(input);
     return `${text === undefined || INVISIBLE.test(text) ? printf(input) : `printf %s ${quote(text)}`} | ${line}`;
 }

@@ -3,8 +3,7 @@
 /** @type {(n: number, step: number, units: string[]) => string} */
 function short(n, step, units) {
     let i = 0;
-    for (; Math.abs(n) >= step && i < units.length - 1; i++)
-        n /= step;
+    for (; Math.abs(n) >= step && i < units.length - 1; i++) n /= step;
     return Number(n.toFixed(n < 10 ? (i > 0 ? 2 : 1) : n < 100 && i > 0 ? 1 : 0)) + units[i];
 }
 
@@ -21,10 +20,23 @@ export const exact = (n) => n.toLocaleString('en-US');
 export const plural = (n, word) => `${exact(n)} ${word}${Number(n) === 1 ? '' : 's'}`;
 
 /** @type {[string, bigint][]} */
-const DURATIONS = [['d', 86400_000_000_000n], ['h', 3600_000_000_000n], ['m', 60_000_000_000n], ['s', 1000_000_000n],
-    ['ms', 1000_000n], ['us', 1000n], ['ns', 1n]];
+const DURATIONS = [
+    ['d', 86400_000_000_000n],
+    ['h', 3600_000_000_000n],
+    ['m', 60_000_000_000n],
+    ['s', 1000_000_000n],
+    ['ms', 1000_000n],
+    ['us', 1000n],
+    ['ns', 1n],
+];
 /** @type {[string, bigint][]} */
-const SIZES = [['TB', 1n << 40n], ['GB', 1n << 30n], ['MB', 1n << 20n], ['KB', 1n << 10n], ['', 1n]];
+const SIZES = [
+    ['TB', 1n << 40n],
+    ['GB', 1n << 30n],
+    ['MB', 1n << 20n],
+    ['KB', 1n << 10n],
+    ['', 1n],
+];
 
 /** @type {(n: bigint) => Int} */
 const narrow = (n) => (Number.isSafeInteger(Number(n)) ? Number(n) : n);
@@ -35,18 +47,19 @@ const scaled = (whole, fraction, unit) => (BigInt(whole + fraction) * unit) / 10
 /** @param {Int} ns */
 export function writeDuration(ns) {
     let rest = BigInt(ns);
-    return DURATIONS.map(([name, unit]) => {
-        const n = rest / unit;
-        rest %= unit;
-        return n > 0n ? `${n}${name}` : '';
-    }).join('') || '0s';
+    return (
+        DURATIONS.map(([name, unit]) => {
+            const n = rest / unit;
+            rest %= unit;
+            return n > 0n ? `${n}${name}` : '';
+        }).join('') || '0s'
+    );
 }
 
 /** @param {string} text such as 90s, 1h30m or 7d */
 export function readDuration(text) {
     const part = /(\d+)(?:\.(\d+))?\s*(ms|us|ns|d|h|m|s)\s*/g;
-    if (text === '' || text.replace(part, '') !== '')
-        throw new Error('Write a duration such as 90s, 1h30m or 7d.');
+    if (text === '' || text.replace(part, '') !== '') throw new Error('Write a duration such as 90s, 1h30m or 7d.');
     let ns = 0n;
     for (const [, whole, fraction = '', name] of text.matchAll(part))
         ns += scaled(whole, fraction, new Map(DURATIONS).get(name) ?? 1n);
@@ -62,15 +75,13 @@ export function writeSize(bytes) {
 /** @param {string} text such as 512, 64KB or 1.5GiB */
 export function readSize(text) {
     const [, whole, fraction = '', letter] = /^(\d+)(?:\.(\d+))?\s*(?:([KMGT])I?B|B)?$/.exec(text.toUpperCase()) ?? [];
-    if (whole === undefined)
-        throw new Error('Write a size such as 512KB or 10GB.');
+    if (whole === undefined) throw new Error('Write a size such as 512KB or 10GB.');
     return narrow(scaled(whole, fraction, new Map(SIZES).get(`${letter}B`) ?? 1n));
 }
 
 /** @param {string} text */
 export function readInteger(text) {
-    if (!/^\d{1,20}$/.test(text))
-        throw new Error('Write a whole number.');
+    if (!/^\d{1,20}$/.test(text)) throw new Error('Write a whole number.');
     return narrow(BigInt(text));
 }
 
@@ -80,9 +91,9 @@ export function readInteger(text) {
  */
 export function ago(time) {
     const seconds = (Date.now() - Date.parse(time ?? '')) / 1000;
-    if (Number.isNaN(seconds) || time?.startsWith('0001'))
-        return undefined;
-    const [unit, name] = seconds >= 172800 ? [86400, 'days'] : seconds >= 7200 ? [3600, 'h'] : seconds >= 120 ? [60, 'min'] : [1, 's'];
+    if (Number.isNaN(seconds) || time?.startsWith('0001')) return undefined;
+    const [unit, name] =
+        seconds >= 172800 ? [86400, 'days'] : seconds >= 7200 ? [3600, 'h'] : seconds >= 120 ? [60, 'min'] : [1, 's'];
     return seconds < 2 ? 'just now' : `${Math.floor(seconds / unit)} ${name} ago`;
 }
 
@@ -92,7 +103,6 @@ export function ago(time) {
  */
 export function localTime(time) {
     const date = new Date(time);
-    if (Number.isNaN(date.getTime()))
-        return time;
+    if (Number.isNaN(date.getTime())) return time;
     return new Date(date.getTime() - date.getTimezoneOffset() * 60000).toISOString().slice(0, 19).replace('T', ' ');
 }

@@ -3,7 +3,9 @@ import { h } from './dom.js';
 
 /** @type {(page: string, params?: Params) => string} */
 export function address(page, params = {}) {
-    const query = new URLSearchParams(Object.entries(params).flatMap(([name, value]) => (value ? [[name, value]] : []))).toString();
+    const query = new URLSearchParams(
+        Object.entries(params).flatMap(([name, value]) => (value ? [[name, value]] : [])),
+    ).toString();
     return `#${page}${query && `?${query}`}`;
 }
 
@@ -21,10 +23,8 @@ export const changed = (changes) => address(here().page, { ...here().params, ...
  * @param {string} target
  */
 export function go(target) {
-    if (target === location.hash)
-        dispatchEvent(new HashChangeEvent('hashchange'));
-    else
-        location.hash = target;
+    if (target === location.hash) dispatchEvent(new HashChangeEvent('hashchange'));
+    else location.hash = target;
 }
 
 /** @type {(text: Child, page: string, params?: Params) => HTMLAnchorElement} */

@@ -21,17 +21,29 @@ import { button, commandBox, notice, toast } from './widgets.js';
 
 /** @type {(label: string, control: HTMLElement, hint?: Child) => HTMLElement} */
 export const field = (label, control, hint) =>
-    h('label', control instanceof HTMLTextAreaElement ? 'field wide' : 'field', h('span', '', label), control, hint && h('small', 'soft', hint));
+    h(
+        'label',
+        control instanceof HTMLTextAreaElement ? 'field wide' : 'field',
+        h('span', '', label),
+        control,
+        hint && h('small', 'soft', hint),
+    );
 
 /** @type {(name: string, value?: string, placeholder?: string) => HTMLInputElement} */
-export const input = (name, value, placeholder) => h('input', { name, value, placeholder, autocomplete: 'off', autocapitalize: 'off', spellcheck: 'false' });
+export const input = (name, value, placeholder) =>
+    h('input', { name, value, placeholder, autocomplete: 'off', autocapitalize: 'off', spellcheck: 'false' });
 
 /** @type {(name: string, value: string, rows: number, placeholder?: string) => HTMLTextAreaElement} */
-export const textarea = (name, value, rows, placeholder) => h('textarea', { name, rows, placeholder, spellcheck: 'false' }, value);
+export const textarea = (name, value, rows, placeholder) =>
+    h('textarea', { name, rows, placeholder, spellcheck: 'false' }, value);
 
 /** @type {(name: string, choices: Record<string, string>, value?: string) => HTMLSelectElement} */
 export const select = (name, choices, value) =>
-    h('select', { name }, Object.entries(choices).map(([key, text]) => h('option', { value: key, selected: key === value }, text)));
+    h(
+        'select',
+        { name },
+        Object.entries(choices).map(([key, text]) => h('option', { value: key, selected: key === value }, text)),
+    );
 
 /** @type {(...list: Child[]) => HTMLElement} */
 export const fields = (...list) => h('div', 'fields', list);
@@ -41,10 +53,15 @@ export const fields = (...list) => h('div', 'fields', list);
  * @param {{ onDone?: () => void, cancel?: HTMLElement }} [options]
  */
 export function actionForm({ verb, body, plan }, { onDone, cancel } = {}) {
-    const typed = input('confirmation'), prompt = h('span');
+    const typed = input('confirmation'),
+        prompt = h('span');
     const confirmation = h('label', 'field', prompt, typed);
-    const preview = h('div', 'stack'), warning = h('div', 'stack'), command = h('div', 'stack'), problem = h('div', 'stack');
-    const progress = h('progress', { hidden: true, 'aria-label': 'Progress' }), submit = h('button', '', verb);
+    const preview = h('div', 'stack'),
+        warning = h('div', 'stack'),
+        command = h('div', 'stack'),
+        problem = h('div', 'stack');
+    const progress = h('progress', { hidden: true, 'aria-label': 'Progress' }),
+        submit = h('button', '', verb);
     let running = false;
 
     /** @param {boolean} complain whether to show what is wrong; a form that is being filled in is often incomplete */
@@ -70,8 +87,7 @@ export function actionForm({ verb, body, plan }, { onDone, cancel } = {}) {
     const onsubmit = async (/** @type {Event} */ event) => {
         event.preventDefault();
         const next = update(true);
-        if (next === undefined)
-            return;
+        if (next === undefined) return;
         running = submit.disabled = true;
         try {
             toast(await next.run((done) => Object.assign(progress, { hidden: false, value: done })));
@@ -84,17 +100,24 @@ export function actionForm({ verb, body, plan }, { onDone, cancel } = {}) {
             show(problem, explain(error));
         }
         progress.hidden = true;
-        if (document.activeElement === document.body)
-            submit.focus();
+        if (document.activeElement === document.body) submit.focus();
         refresh();
     };
-    const form = h('form', {
-        class: 'stack', onsubmit, oninput: () => update(false),
-        onkeydown(/** @type {KeyboardEvent} */ event) {
-            if (event.key === 'Enter' && (event.ctrlKey || event.metaKey))
-                form.requestSubmit();
+    const form = h(
+        'form',
+        {
+            class: 'stack',
+            onsubmit,
+            oninput: () => update(false),
+            onkeydown(/** @type {KeyboardEvent} */ event) {
+                if (event.key === 'Enter' && (event.ctrlKey || event.metaKey)) form.requestSubmit();
+            },
         },
-    }, body, preview, command, h('div', 'stack footer', warning, confirmation, problem, h('div', 'actions end', progress, cancel, submit)));
+        body,
+        preview,
+        command,
+        h('div', 'stack footer', warning, confirmation, problem, h('div', 'actions end', progress, cancel, submit)),
+    );
     update(false);
     return keep(form);
 }
@@ -106,8 +129,12 @@ export function actionForm({ verb, body, plan }, { onDone, cancel } = {}) {
  */
 export function ask(title, action) {
     /** @type {HTMLDialogElement} */
-    const dialog = h('dialog', { 'aria-labelledby': 'dialog-title', onclose: () => dialog.remove() }, h('h2', { id: 'dialog-title' }, title),
-        actionForm(action, { onDone: () => dialog.close(), cancel: button('Cancel', () => dialog.close()) }));
+    const dialog = h(
+        'dialog',
+        { 'aria-labelledby': 'dialog-title', onclose: () => dialog.remove() },
+        h('h2', { id: 'dialog-title' }, title),
+        actionForm(action, { onDone: () => dialog.close(), cancel: button('Cancel', () => dialog.close()) }),
+    );
     document.body.append(dialog);
     dialog.showModal();
     /** @type {HTMLElement | null} */

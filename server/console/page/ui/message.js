@@ -17,11 +17,12 @@ const PREVIEW_MAX = 200;
  */
 export function preview(data) {
     const start = decode(data.subarray(0, PREVIEW_MAX));
-    if (data.length === 0)
-        return h('span', 'preview soft', 'empty');
+    if (data.length === 0) return h('span', 'preview soft', 'empty');
     // The cut may have split the last character.
     const binary = /[\0-\x08\x0e-\x1f\ufffd]/.test(data.length > PREVIEW_MAX ? start.slice(0, -1) : start);
-    return binary ? h('span', 'preview soft', toHex(data.subarray(0, 32), ' ')) : h('span', 'preview', start.replace(/\s+/g, ' '));
+    return binary
+        ? h('span', 'preview soft', toHex(data.subarray(0, 32), ' '))
+        : h('span', 'preview', start.replace(/\s+/g, ' '));
 }
 
 /**
@@ -30,25 +31,48 @@ export function preview(data) {
  * @param {{ title?: string }} [options] With a title, the user does not choose the format.
  */
 export function payload(data, fileName, { title } = {}) {
-    if (data.length === 0)
-        return h('div', 'soft', 'The payload is empty.');
-    const text = asText(data), tokens = text !== undefined && data.length <= SHOWN_MAX ? layOut(text) : undefined;
+    if (data.length === 0) return h('div', 'soft', 'The payload is empty.');
+    const text = asText(data),
+        tokens = text !== undefined && data.length <= SHOWN_MAX ? layOut(text) : undefined;
     const formats = new Map([
         ['JSON', () => tokens?.map((token) => (token.kind ? h('span', `json-${token.kind}`, token.text) : token.text))],
         ['Text', () => [decode(data.subarray(0, SHOWN_MAX))]],
-        ['Hex', () => [hexDump(data.subarray(0, HEX_MAX))]]]);
-    if (tokens === undefined)
-        formats.delete('JSON');
+        ['Hex', () => [hexDump(data.subarray(0, HEX_MAX))]],
+    ]);
+    if (tokens === undefined) formats.delete('JSON');
     const box = keep(h('div', 'payload'));
     /** @param {string} format */
     const draw = (format) => {
         const shown = format === 'Hex' ? HEX_MAX : SHOWN_MAX;
-        show(box, h('div', 'bar',
-            title ?? h('span', { class: 'switch', role: 'group', 'aria-label': 'Format' }, [...formats.keys()].map((name) =>
-                h('button', { type: 'button', 'aria-pressed': `${name === format}`, onclick: () => draw(name) }, name))),
-            h('span', 'soft', data.length > shown ? `The first ${size(shown)} of ${size(data.length)}` : size(data.length)),
-            actions(text !== undefined && copyButton(text), button('Download', () => save(data, fileName)))),
-        keep(h('pre', { class: format === 'Hex' ? 'hex' : undefined, tabindex: 0 }, formats.get(format)?.())));
+        show(
+            box,
+            h(
+                'div',
+                'bar',
+                title ??
+                    h(
+                        'span',
+                        { class: 'switch', role: 'group', 'aria-label': 'Format' },
+                        [...formats.keys()].map((name) =>
+                            h(
+                                'button',
+                                { type: 'button', 'aria-pressed': `${name === format}`, onclick: () => draw(name) },
+                                name,
+                            ),
+                        ),
+                    ),
+                h(
+                    'span',
+                    'soft',
+                    data.length > shown ? `The first ${size(shown)} of ${size(data.length)}` : size(data.length),
+                ),
+                actions(
+                    text !== undefined && copyButton(text),
+                    button('Download', () => save(data, fileName)),
+                ),
+            ),
+            keep(h('pre', { class: format === 'Hex' ? 'hex' : undefined, tabindex: 0 }, formats.get(format)?.())),
+        );
     };
     draw(tokens ? 'JSON' : text === undefined ? 'Hex' : 'Text');
     return box;
@@ -56,16 +80,31 @@ export function payload(data, fileName, { title } = {}) {
 
 /** @param {Message} message */
 export function messageBody({ subject, reply, headers, data }) {
-    const list = (headers.length > 0 || reply !== undefined) && h('div', 'headers', facts([['Reply to', reply], ...headers.slice(0, HEADERS_MAX),
-        ['…', headers.length > HEADERS_MAX ? `${headers.length - HEADERS_MAX} more headers` : undefined]]));
+    const list =
+        (headers.length > 0 || reply !== undefined) &&
+        h(
+            'div',
+            'headers',
+            facts([
+                ['Reply to', reply],
+                ...headers.slice(0, HEADERS_MAX),
+                ['…', headers.length > HEADERS_MAX ? `${headers.length - HEADERS_MAX} more headers` : undefined],
+            ]),
+        );
     const body = payload(data, subject);
-    return headers.length > HEADERS_UNFOLDED ? [body, h('details', '', h('summary', '', `${headers.length} headers`), list)] : [list, body];
+    return headers.length > HEADERS_UNFOLDED
+        ? [body, h('details', '', h('summary', '', `${headers.length} headers`), list)]
+        : [list, body];
 }
 
 /** @type {(label: string, time: string, subject: Child, data: Bytes) => Child} */
 export const messageLine = (label, time, subject, data) => [
-    h('span', 'seq soft', label), h('span', 'subject', subject), preview(data),
-    h('span', 'n soft size', size(data.length)), h('time', { class: 'n soft', title: time }, localTime(time))];
+    h('span', 'seq soft', label),
+    h('span', 'subject', subject),
+    preview(data),
+    h('span', 'n soft size', size(data.length)),
+    h('time', { class: 'n soft', title: time }, localTime(time)),
+];
 
 /** @type {(message?: { seq: bigint, time: string }) => string} A stream that was created anew repeats its sequences. */
 export const identity = (message) => `${message?.seq} ${message?.time}`;
@@ -111,7 +150,9 @@ export class MessageList {
 
     /** @param {M[]} messages */
     draw(messages) {
-        this.#rows = new Map(messages.map((message) => [identity(message), this.#rows.get(identity(message)) ?? this.#row(message)]));
+        this.#rows = new Map(
+            messages.map((message) => [identity(message), this.#rows.get(identity(message)) ?? this.#row(message)]),
+        );
         show(this.element, [...this.#rows.values()]);
         return this.element;
     }
@@ -119,7 +160,9 @@ export class MessageList {
     /** @param {M} message */
     #row(message) {
         const row = h('details', {}, h('summary', '', this.#line(message)));
-        row.addEventListener('toggle', () => row.append(h('div', 'stack opened', this.#details(message))), { once: true });
+        row.addEventListener('toggle', () => row.append(h('div', 'stack opened', this.#details(message))), {
+            once: true,
+        });
         return keep(row);
     }
 }

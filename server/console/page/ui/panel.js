@@ -19,9 +19,22 @@ export function refresh() {
  */
 export function explain(error) {
     if (error instanceof PermissionError)
-        return notice('warning', h('b', '', 'Missing permission. '), `You may not ${error.action} to `, h('code', '', error.subject), '.');
+        return notice(
+            'warning',
+            h('b', '', 'Missing permission. '),
+            `You may not ${error.action} to `,
+            h('code', '', error.subject),
+            '.',
+        );
     if (error instanceof NoRespondersError && /\$JS\./.test(error.message))
-        return notice('note', h('b', '', 'JetStream does not reply. '), 'Start the server with ', h('code', '', '-js'), ' if it is off. ', error.message);
+        return notice(
+            'note',
+            h('b', '', 'JetStream does not reply. '),
+            'Start the server with ',
+            h('code', '', '-js'),
+            ' if it is off. ',
+            error.message,
+        );
     return notice('error', error instanceof Error ? error.message : `${error}`);
 }
 
@@ -41,7 +54,8 @@ export function panel({ signal }, load, draw, { every = POLL_MS, failed = explai
     const problem = h('div', 'stack');
     const content = h('div', 'stack', h('div', 'soft loading', 'Loading…'));
     const box = keep(h('div', { class: 'stack', 'aria-busy': 'true' }, problem, content));
-    let timer = 0, turn = 0;
+    let timer = 0,
+        turn = 0;
 
     /** @param {boolean} forced */
     const update = async (forced) => {
@@ -51,19 +65,21 @@ export function panel({ signal }, load, draw, { every = POLL_MS, failed = explai
         try {
             if (forced || !document.hidden) {
                 const data = await load(forced);
-                if (mine !== turn || signal.aborted)
-                    return;
+                if (mine !== turn || signal.aborted) return;
                 show(content, draw(data));
                 show(problem);
                 pause = partial?.(data) ? PARTIAL_MS : every;
                 content.classList.remove('stale');
             }
         } catch (error) {
-            if (mine !== turn || signal.aborted)
-                return;
-            if (box.ariaBusy === 'true' || isGone(error))
-                show(content);
-            show(problem, isGone(error) && error instanceof Error ? empty(error.message, 'It was deleted, or belongs to another account.') : failed(error));
+            if (mine !== turn || signal.aborted) return;
+            if (box.ariaBusy === 'true' || isGone(error)) show(content);
+            show(
+                problem,
+                isGone(error) && error instanceof Error
+                    ? empty(error.message, 'It was deleted, or belongs to another account.')
+                    : failed(error),
+            );
             content.classList.add('stale');
         }
         box.ariaBusy = null;
@@ -88,8 +104,7 @@ export function whenChanged({ js }, stream, read) {
     return async (/** @type {boolean} */ forced) => {
         const info = await js.streamInfo(stream);
         const version = `${info.created} ${info.state.last_seq} ${info.state.messages}`;
-        if (forced || last?.version !== version)
-            last = { version, data: await read(info) };
+        if (forced || last?.version !== version) last = { version, data: await read(info) };
         return last.data;
     };
 }

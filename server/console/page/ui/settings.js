@@ -39,7 +39,13 @@ const valueOf = (config, key) => (key.startsWith('midge.') ? config.metadata?.[k
 
 /** @type {(config: Config, key: string, value: unknown) => Config} */
 const withValue = (config, key, value) =>
-    parse(stringify(key.startsWith('midge.') ? { ...config, metadata: { ...config.metadata, [key]: value } } : { ...config, [key]: value }));
+    parse(
+        stringify(
+            key.startsWith('midge.')
+                ? { ...config, metadata: { ...config.metadata, [key]: value } }
+                : { ...config, [key]: value },
+        ),
+    );
 
 /** @type {(setting: Setting, value: unknown) => string} */
 function textOf({ kind }, value) {
@@ -55,18 +61,39 @@ function textOf({ kind }, value) {
  * @type {(before: Config, after: Config) => { key: string, before: any, after: any }[]}
  */
 export function differences(before, after) {
-    const [a, b] = [before, after].map(({ metadata, ...rest }) => new Map([...Object.entries(rest),
-        ...Object.entries(metadata ?? {}).filter(([key]) => !key.startsWith('_nats.')).map(([key, value]) =>
-            /** @type {[string, unknown]} */ ([key.startsWith('midge.') ? key : `metadata.${key}`, value]))]));
-    return [...new Set([...a.keys(), ...b.keys()])].map((key) => ({ key, before: a.get(key), after: b.get(key) }))
+    const [a, b] = [before, after].map(
+        ({ metadata, ...rest }) =>
+            new Map([
+                ...Object.entries(rest),
+                ...Object.entries(metadata ?? {})
+                    .filter(([key]) => !key.startsWith('_nats.'))
+                    .map(
+                        ([key, value]) =>
+                            /** @type {[string, unknown]} */ ([
+                                key.startsWith('midge.') ? key : `metadata.${key}`,
+                                value,
+                            ]),
+                    ),
+            ]),
+    );
+    return [...new Set([...a.keys(), ...b.keys()])]
+        .map((key) => ({ key, before: a.get(key), after: b.get(key) }))
         .filter((change) => stringify(change.before) !== stringify(change.after));
 }
 
 /** @type {(settings: Setting[], config: Config) => [string, string | undefined][]} the settings in words */
-export const describe = (settings, config) => settings.map((setting) => {
-    const text = textOf(setting, valueOf(config, setting.key));
-    return [setting.label, text === '' ? (setting.kind.none === undefined ? undefined : setting.example) : setting.kind.choices?.[text] ?? text];
-});
+export const describe = (settings, config) =>
+    settings.map((setting) => {
+        const text = textOf(setting, valueOf(config, setting.key));
+        return [
+            setting.label,
+            text === ''
+                ? setting.kind.none === undefined
+                    ? undefined
+                    : setting.example
+                : (setting.kind.choices?.[text] ?? text),
+        ];
+    });
 
 /**
  * @param {Setting[]} settings
@@ -81,13 +108,18 @@ export function settingsEditor(settings, base, { existing = false, json = true, 
     source.ariaLabel = 'All settings as JSON';
 
     const controls = settings.map((setting) => {
-        const { key, kind } = setting, text = textOf(setting, valueOf(config, key));
+        const { key, kind } = setting,
+            text = textOf(setting, valueOf(config, key));
         const control = kind.choices ? select(key, kind.choices, text) : input(key, text, setting.example);
         control.disabled = existing && setting.fixed === true;
         control.oninput = () => {
             try {
                 const typed = control.value.trim();
-                config = withValue(config, key, typed !== '' ? kind.read(typed) : existing ? kind.none : valueOf(base, key));
+                config = withValue(
+                    config,
+                    key,
+                    typed !== '' ? kind.read(typed) : existing ? kind.none : valueOf(base, key),
+                );
                 problems.delete(setting);
                 problems.delete(source);
                 source.value = stringify(config, 2);
@@ -106,16 +138,16 @@ export function settingsEditor(settings, base, { existing = false, json = true, 
             return;
         }
         config = parsed;
-        settings.forEach((setting, i) => Object.assign(controls[i], { value: textOf(setting, valueOf(config, setting.key)), ariaInvalid: null }));
+        settings.forEach((setting, i) =>
+            Object.assign(controls[i], { value: textOf(setting, valueOf(config, setting.key)), ariaInvalid: null }),
+        );
     };
 
     /** @type {(key: string, value: unknown) => [string, string] | undefined} the option that sets exactly this value */
     const optionFor = (key, value) => {
         const setting = settings.find((s) => s.key === key);
-        if (setting === undefined || value === undefined)
-            return undefined;
-        if (value === setting.kind.none)
-            return [setting.option, `${value}`];
+        if (setting === undefined || value === undefined) return undefined;
+        if (value === setting.kind.none) return [setting.option, `${value}`];
         try {
             const text = textOf(setting, value);
             return stringify(setting.kind.read(text)) === stringify(value) ? [setting.option, text] : undefined;
@@ -125,18 +157,25 @@ export function settingsEditor(settings, base, { existing = false, json = true, 
     };
 
     return {
-        element: [fields(first, settings.map(({ label, hint }, i) => field(label, controls[i], hint))),
-            json && h('details', '', h('summary', '', 'All settings as JSON'), source)],
+        element: [
+            fields(
+                first,
+                settings.map(({ label, hint }, i) => field(label, controls[i], hint)),
+            ),
+            json && h('details', '', h('summary', '', 'All settings as JSON'), source),
+        ],
 
         /**
          * Returns the configuration and its changes, with the options and the input for a command that makes them.
          * @param {Config} identity the members that name the stream or consumer
          */
         read(identity) {
-            for (const problem of problems.values())
-                throw new Error(problem);
-            const result = { ...config, ...identity }, changes = differences({ ...base, ...identity }, result);
-            const options = changes.flatMap(({ key, after }) => [optionFor(key, after)].filter((option) => option !== undefined));
+            for (const problem of problems.values()) throw new Error(problem);
+            const result = { ...config, ...identity },
+                changes = differences({ ...base, ...identity }, result);
+            const options = changes.flatMap(({ key, after }) =>
+                [optionFor(key, after)].filter((option) => option !== undefined),
+            );
             return options.length === changes.length
                 ? { config: result, changes, options: Object.fromEntries(options), input: undefined }
                 : { config: result, changes, options: { config: '-' }, input: encode(stringify(result)) };
@@ -147,12 +186,24 @@ export function settingsEditor(settings, base, { existing = false, json = true, 
             /** @type {(key: string, value: unknown) => string} */
             const shown = (key, value) => {
                 const setting = settings.find((s) => s.key === key);
-                return value === undefined ? 'not set' : setting ? textOf(setting, value) || (setting.example ?? 'not set') : stringify(value);
+                return value === undefined
+                    ? 'not set'
+                    : setting
+                      ? textOf(setting, value) || (setting.example ?? 'not set')
+                      : stringify(value);
             };
-            return h('div', 'changes', table([
-                ['Change', ({ key }) => settings.find((s) => s.key === key)?.label ?? key],
-                ['Now', ({ key, before }) => h('del', '', shown(key, before)), 'wide'],
-                ['Afterwards', ({ key, after }) => h('ins', '', shown(key, after)), 'wide']], changes));
+            return h(
+                'div',
+                'changes',
+                table(
+                    [
+                        ['Change', ({ key }) => settings.find((s) => s.key === key)?.label ?? key],
+                        ['Now', ({ key, before }) => h('del', '', shown(key, before)), 'wide'],
+                        ['Afterwards', ({ key, after }) => h('ins', '', shown(key, after)), 'wide'],
+                    ],
+                    changes,
+                ),
+            );
         },
     };
 }

@@ -8,7 +8,8 @@ import { h, keep } from './dom.js';
 export const PAGE = 25;
 
 /** @type {(kind: Kind, ...children: Child[]) => HTMLElement} */
-export const notice = (kind, ...children) => h('div', { class: `notice ${kind}`, role: kind === 'error' ? 'alert' : undefined }, children);
+export const notice = (kind, ...children) =>
+    h('div', { class: `notice ${kind}`, role: kind === 'error' ? 'alert' : undefined }, children);
 
 /** @type {(text: string, kind: Kind, title?: string) => HTMLElement} */
 export const badge = (text, kind, title) => h('span', { class: `badge ${kind}`, title: title ?? text }, text);
@@ -17,7 +18,8 @@ export const badge = (text, kind, title) => h('span', { class: `badge ${kind}`, 
 export const button = (text, onclick, style) => h('button', { type: 'button', class: style, onclick }, text);
 
 /** @type {(text: string, href: string | false) => HTMLElement} a link that looks like a button; disabled without an address */
-export const linkButton = (text, href) => (href === false ? h('span', 'button disabled', text) : h('a', { class: 'button', href }, text));
+export const linkButton = (text, href) =>
+    href === false ? h('span', 'button disabled', text) : h('a', { class: 'button', href }, text);
 
 /** @type {(...buttons: Child[]) => HTMLElement} */
 export const actions = (...buttons) => h('div', 'actions', buttons);
@@ -30,10 +32,22 @@ export const card = (...children) => h('section', 'card stack', children);
 
 /** @type {(parents: HTMLElement[], title: string, badges: Child, ...buttons: Child[]) => HTMLElement} */
 export const heading = (parents, title, badges, ...buttons) =>
-    h('div', 'head heading', h('h1', '', parents.map((parent) => [parent, h('span', 'soft', ' / ')]), h('bdi', '', title)), badges, actions(buttons));
+    h(
+        'div',
+        'head heading',
+        h(
+            'h1',
+            '',
+            parents.map((parent) => [parent, h('span', 'soft', ' / ')]),
+            h('bdi', '', title),
+        ),
+        badges,
+        actions(buttons),
+    );
 
 /** @type {(title: string, text: Child, ...buttons: Child[]) => HTMLElement} */
-export const empty = (title, text, ...buttons) => h('div', 'empty', h('h3', '', title), h('p', 'soft', text), actions(buttons));
+export const empty = (title, text, ...buttons) =>
+    h('div', 'empty', h('h3', '', title), h('p', 'soft', text), actions(buttons));
 
 /** @type {(text: Child, title?: string) => HTMLElement} a name, of which at most two lines are shown */
 export const name = (text, title) => h('div', { class: 'name', title }, text);
@@ -42,11 +56,23 @@ export const name = (text, title) => h('div', { class: 'name', title }, text);
 export const when = (time) => (time && ago(time) ? h('time', { title: localTime(time) }, ago(time)) : undefined);
 
 /** @param {[label: string, value: Child, kind?: Kind | false][]} list A tile without a value is left out. */
-export const tiles = (list) => h('div', 'tiles', list.map(([label, value, kind]) =>
-    value !== undefined && h('div', 'card tile', h('span', '', label), h('div', kind || '', value))));
+export const tiles = (list) =>
+    h(
+        'div',
+        'tiles',
+        list.map(
+            ([label, value, kind]) =>
+                value !== undefined && h('div', 'card tile', h('span', '', label), h('div', kind || '', value)),
+        ),
+    );
 
 /** @param {[label: string, value: Child][]} list A fact without a value is left out. */
-export const facts = (list) => h('dl', 'facts', list.map(([label, value]) => value !== undefined && [h('dt', '', label), h('dd', '', value)]));
+export const facts = (list) =>
+    h(
+        'dl',
+        'facts',
+        list.map(([label, value]) => value !== undefined && [h('dt', '', label), h('dd', '', value)]),
+    );
 
 /**
  * @template Row
@@ -54,22 +80,60 @@ export const facts = (list) => h('dl', 'facts', list.map(([label, value]) => val
  * @param {Row[]} rows
  */
 export function table(columns, rows) {
-    return h('div', 'rows', h('table', '',
-        h('thead', '', h('tr', '', columns.map(([title, , style]) => h('th', { class: style, scope: 'col' }, title)))),
-        h('tbody', '', rows.map((row) => h('tr', '', columns.map(([title, cell, style = '']) => {
-            const value = cell(row);
-            return h('td', { class: value === undefined ? `${style} none soft` : style, 'data-title': title }, value ?? '–');
-        }))))));
+    return h(
+        'div',
+        'rows',
+        h(
+            'table',
+            '',
+            h(
+                'thead',
+                '',
+                h(
+                    'tr',
+                    '',
+                    columns.map(([title, , style]) => h('th', { class: style, scope: 'col' }, title)),
+                ),
+            ),
+            h(
+                'tbody',
+                '',
+                rows.map((row) =>
+                    h(
+                        'tr',
+                        '',
+                        columns.map(([title, cell, style = '']) => {
+                            const value = cell(row);
+                            return h(
+                                'td',
+                                { class: value === undefined ? `${style} none soft` : style, 'data-title': title },
+                                value ?? '–',
+                            );
+                        }),
+                    ),
+                ),
+            ),
+        ),
+    );
 }
 
 /** @type {(params: Params) => number} */
 export const offsetOf = (params) => Math.max(0, parseInt(params.offset ?? '') || 0);
 
 /** @type {(offset: number, total: number) => Child} */
-export const pager = (offset, total) => (offset > 0 || total > PAGE) && h('div', 'pager',
-    h('span', 'soft', `${exact(Math.min(total, offset + 1))}–${exact(Math.min(total, offset + PAGE))} of ${exact(total)}`),
-    linkButton('Previous', offset > 0 && changed({ offset: `${Math.max(0, offset - PAGE) || ''}` })),
-    linkButton('Next', offset + PAGE < total && changed({ offset: `${offset + PAGE}` })));
+export const pager = (offset, total) =>
+    (offset > 0 || total > PAGE) &&
+    h(
+        'div',
+        'pager',
+        h(
+            'span',
+            'soft',
+            `${exact(Math.min(total, offset + 1))}–${exact(Math.min(total, offset + PAGE))} of ${exact(total)}`,
+        ),
+        linkButton('Previous', offset > 0 && changed({ offset: `${Math.max(0, offset - PAGE) || ''}` })),
+        linkButton('Next', offset + PAGE < total && changed({ offset: `${offset + PAGE}` })),
+    );
 
 /**
  * Returns a field that keeps its text in the parameter `search`, and calls `onChange` while the user types.
@@ -80,7 +144,12 @@ export const pager = (offset, total) => (offset > 0 || total > PAGE) && h('div',
 export function searchField(params, label, onChange) {
     let timer = 0;
     const input = h('input', {
-        type: 'search', name: 'search', placeholder: label, 'aria-label': label, value: params.search, autocomplete: 'off',
+        type: 'search',
+        name: 'search',
+        placeholder: label,
+        'aria-label': label,
+        value: params.search,
+        autocomplete: 'off',
         oninput() {
             Object.assign(params, { search: input.value, offset: undefined, from: undefined });
             history.replaceState(null, '', address(here().page, params));
@@ -102,31 +171,51 @@ export const contains = (text, search = '') => text.toLowerCase().includes(searc
  * @param {Params} [reset] the other parameters that change when the form is sent
  */
 export function filterForm(params, fields, verb, reset) {
-    const inputs = fields.map(([key, , placeholder]) => h('input', { name: key, placeholder, value: params[key], autocomplete: 'off', spellcheck: 'false' }));
+    const inputs = fields.map(([key, , placeholder]) =>
+        h('input', { name: key, placeholder, value: params[key], autocomplete: 'off', spellcheck: 'false' }),
+    );
     const onsubmit = (/** @type {Event} */ event) => {
         event.preventDefault();
         go(changed({ ...reset, ...Object.fromEntries(inputs.map((input) => [input.name, input.value.trim()])) }));
     };
-    return keep(h('form', { class: 'filters', onsubmit }, fields.map(([, label], i) => h('label', '', h('span', '', label), inputs[i])), h('button', '', verb)));
+    return keep(
+        h(
+            'form',
+            { class: 'filters', onsubmit },
+            fields.map(([, label], i) => h('label', '', h('span', '', label), inputs[i])),
+            h('button', '', verb),
+        ),
+    );
 }
 
 /** @type {(label: string, list: [text: Child, href: string, current: boolean][]) => HTMLElement} */
-export const tabs = (label, list) => h('nav', { class: 'tabs', 'aria-label': label },
-    list.map(([text, href, current]) => h('a', { href, 'aria-current': current && 'page' }, text)));
+export const tabs = (label, list) =>
+    h(
+        'nav',
+        { class: 'tabs', 'aria-label': label },
+        list.map(([text, href, current]) => h('a', { href, 'aria-current': current && 'page' }, text)),
+    );
 
 /** @type {(text: string, kind?: Kind) => void} */
 export function toast(text, kind = 'good') {
-    const box = document.getElementById('toasts'), item = h('div', `notice ${kind}`, text);
+    const box = document.getElementById('toasts'),
+        item = h('div', `notice ${kind}`, text);
     box?.replaceChildren(item);
     setTimeout(() => item.remove(), kind === 'good' ? 5000 : 15000);
 }
 
 /** @type {(text: string) => HTMLElement} */
-export const copyButton = (text) => button('Copy', () => navigator.clipboard.writeText(text)
-    .then(() => toast('Copied'), () => toast('The browser does not allow this page to copy.', 'warning')));
+export const copyButton = (text) =>
+    button('Copy', () =>
+        navigator.clipboard.writeText(text).then(
+            () => toast('Copied'),
+            () => toast('The browser does not allow this page to copy.', 'warning'),
+        ),
+    );
 
 /** @type {(line: string) => HTMLElement} */
-export const commandBox = (line) => h('div', 'command', h('span', 'soft', 'The same in a terminal'), h('pre', { tabindex: 0 }, line), copyButton(line));
+export const commandBox = (line) =>
+    h('div', 'command', h('span', 'soft', 'The same in a terminal'), h('pre', { tabindex: 0 }, line), copyButton(line));
 
 /**
  * Saves bytes as a file. The type and the `download` attribute keep the browser from opening it in this origin.
@@ -140,5 +229,18 @@ export function save(bytes, fileName) {
 }
 
 /** @param {ClusterInfo | undefined} cluster */
-export const replicas = (cluster) => (cluster?.name && cluster.leader ? h('span', 'badges', badge(`★ ${cluster.leader}`, 'good', `${cluster.leader} is the leader`),
-    cluster.replicas?.map((r) => badge(r.name, r.offline ? 'error' : r.current ? 'good' : 'warning', `${r.name} is ${r.offline ? 'offline' : r.current ? 'current' : 'behind'}`))) : undefined);
+export const replicas = (cluster) =>
+    cluster?.name && cluster.leader
+        ? h(
+              'span',
+              'badges',
+              badge(`★ ${cluster.leader}`, 'good', `${cluster.leader} is the leader`),
+              cluster.replicas?.map((r) =>
+                  badge(
+                      r.name,
+                      r.offline ? 'error' : r.current ? 'good' : 'warning',
+                      `${r.name} is ${r.offline ? 'offline' : r.current ? 'current' : 'behind'}`,
+                  ),
+              ),
+          )
+        : undefined;

@@ -11,7 +11,25 @@ import { h } from '../ui/dom.js';
 import { drawnOnce, identity, messageBody, messageLine, MessageList, payload, preview } from '../ui/message.js';
 import { panel, refresh, whenChanged } from '../ui/panel.js';
 import { KINDS } from '../ui/settings.js';
-import { actions, badge, button, card, contains, empty, head, heading, linkButton, name, notice, replicas, searchField, table, tabs, tiles, when } from '../ui/widgets.js';
+import {
+    actions,
+    badge,
+    button,
+    card,
+    contains,
+    empty,
+    head,
+    heading,
+    linkButton,
+    name,
+    notice,
+    replicas,
+    searchField,
+    table,
+    tabs,
+    tiles,
+    when,
+} from '../ui/widgets.js';
 import { follower } from './messages.js';
 import { createBucket, deleteStream } from './stream_changes.js';
 import { placeColumns, streamList } from './streams.js';
@@ -25,16 +43,28 @@ const PATTERN = /^(([\w/=-]+|\*)\.)*([\w/=-]+|\*|>)$/;
 const keyOf = ({ subject }) => subject.split('.').slice(2).join('.');
 
 /** @type {(message: Message) => 'deleted' | 'purged' | undefined} */
-const removal = (m) => (header(m, 'KV-Operation') === 'DEL' ? 'deleted' : header(m, 'KV-Operation') === 'PURGE' || header(m, 'Nats-Marker-Reason') ? 'purged' : undefined);
+const removal = (m) =>
+    header(m, 'KV-Operation') === 'DEL'
+        ? 'deleted'
+        : header(m, 'KV-Operation') === 'PURGE' || header(m, 'Nats-Marker-Reason')
+          ? 'purged'
+          : undefined;
 
 /** @type {(m?: Message) => string | undefined} the time to live of a value; a plain number is seconds */
 const ttlOf = (m) => (m && !removal(m) ? header(m, 'Nats-TTL')?.replace(/^\d+$/, '$&s') : undefined);
 
 /** @type {(info: StreamInfo) => string} A mirror without transforms stores the subjects of its origin. */
-const prefixOf = ({ config: { name: own, mirror } }) => `$KV.${(mirror?.name.startsWith('KV_') && !mirror.subject_transforms ? mirror.name : own).slice(3)}.`;
+const prefixOf = ({ config: { name: own, mirror } }) =>
+    `$KV.${(mirror?.name.startsWith('KV_') && !mirror.subject_transforms ? mirror.name : own).slice(3)}.`;
 
 /** @type {(m: StoredMessage) => Child} */
-const revisionLine = (m) => messageLine(`${m.seq}`, m.time, [keyOf(m), ' ', [removal(m)].map((word) => word && badge(word, 'warning'))], m.data);
+const revisionLine = (m) =>
+    messageLine(
+        `${m.seq}`,
+        m.time,
+        [keyOf(m), ' ', [removal(m)].map((word) => word && badge(word, 'warning'))],
+        m.data,
+    );
 
 /**
  * Opens the editor of a key, which stores the value only if the key is still at the revision that the user has seen.
@@ -43,36 +73,62 @@ const revisionLine = (m) => messageLine(`${m.seq}`, m.time, [keyOf(m), ' ', [rem
  * @param {{ key?: string, revision?: bigint, text?: string, ttl?: string }} start nothing for a new key
  */
 function editKey({ js }, info, { key: given, revision, text = '', ttl }) {
-    const bucket = info.config.name.slice(3), keyField = input('key', given, 'shop.currency'), value = textarea('value', text, 10), conflict = h('div', 'stack');
+    const bucket = info.config.name.slice(3),
+        keyField = input('key', given, 'shop.currency'),
+        value = textarea('value', text, 10),
+        conflict = h('div', 'stack');
     // A text field turns CR LF into LF, so a value with such line ends gets them back.
     const lineEnd = text.includes('\r\n') && !/(?<!\r)\n/.test(text) ? '\r\n' : '\n';
     keyField.disabled = given !== undefined;
     ask(given === undefined ? `New key in ${bucket}` : `Edit ${given}`, {
-        verb: 'Save', body: [field('Key', keyField), field('Value', value, ttl && `It keeps its time to live of ${ttl}, which begins again.`), conflict],
+        verb: 'Save',
+        body: [
+            field('Key', keyField),
+            field('Value', value, ttl && `It keeps its time to live of ${ttl}, which begins again.`),
+            conflict,
+        ],
         plan() {
-            const key = keyField.value.trim(), typed = value.value.replaceAll('\n', lineEnd), data = encode(typed), subject = `$KV.${bucket}.${key}`;
+            const key = keyField.value.trim(),
+                typed = value.value.replaceAll('\n', lineEnd),
+                data = encode(typed),
+                subject = `$KV.${bucket}.${key}`;
             if (!KEY.test(key))
                 throw new Error('A key consists of letters, digits and - _ / =, with single dots between its parts.');
             return {
-                command: revision !== undefined ? js.command('kv update', [bucket, key, typed, revision], { ttl })
-                    : fitsOperand(data) ? js.command('kv create', [bucket, key, typed]) : js.command('kv create', [bucket, key], {}, data),
+                command:
+                    revision !== undefined
+                        ? js.command('kv update', [bucket, key, typed, revision], { ttl })
+                        : fitsOperand(data)
+                          ? js.command('kv create', [bucket, key, typed])
+                          : js.command('kv create', [bucket, key], {}, data),
                 async run() {
                     const last = revision === undefined ? await js.message(info, { last_by_subj: subject }) : undefined;
                     const expected = revision ?? (last && removal(last) ? last.seq : 0n);
                     /** @type {Fields} */
                     const headers = [['Nats-Expected-Last-Subject-Sequence', `${expected}`]];
                     try {
-                        const { seq } = await js.request(js.keySubject(subject), data, { headers: ttl ? [...headers, ['Nats-TTL', ttl]] : headers });
+                        const { seq } = await js.request(js.keySubject(subject), data, {
+                            headers: ttl ? [...headers, ['Nats-TTL', ttl]] : headers,
+                        });
                         return `${key} was saved as revision ${seq}`;
                     } catch (error) {
-                        if (!hasCode(error, ERRORS.wrongSequence, ERRORS.sequenceInFlight))
-                            throw error;
-                        if (revision === undefined)
-                            throw new Error(`The key ${key} exists already.`);
+                        if (!hasCode(error, ERRORS.wrongSequence, ERRORS.sequenceInFlight)) throw error;
+                        if (revision === undefined) throw new Error(`The key ${key} exists already.`);
                         const theirs = await js.message(info, { last_by_subj: subject });
                         revision = theirs?.seq ?? 0n;
-                        conflict.replaceChildren(theirs && !removal(theirs) ? h('div', 'stack', h('b', '', `The value of revision ${theirs.seq}`), payload(theirs.data, key)) : notice('note', 'The key is deleted now.'));
-                        throw new Error('Another client has changed this key meanwhile, so nothing was saved. Save again to replace its value with yours.');
+                        conflict.replaceChildren(
+                            theirs && !removal(theirs)
+                                ? h(
+                                      'div',
+                                      'stack',
+                                      h('b', '', `The value of revision ${theirs.seq}`),
+                                      payload(theirs.data, key),
+                                  )
+                                : notice('note', 'The key is deleted now.'),
+                        );
+                        throw new Error(
+                            'Another client has changed this key meanwhile, so nothing was saved. Save again to replace its value with yours.',
+                        );
                     }
                 },
             };
@@ -82,16 +138,31 @@ function editKey({ js }, info, { key: given, revision, text = '', ttl }) {
 
 /** @type {(context: Context, bucket: string, last: StoredMessage, operation: 'DEL' | 'PURGE') => void} */
 function removeKey({ js }, bucket, last, operation) {
-    const key = keyOf(last), purges = operation === 'PURGE';
+    const key = keyOf(last),
+        purges = operation === 'PURGE';
     /** @type {Fields} */
-    const headers = [['KV-Operation', operation], ['Nats-Expected-Last-Subject-Sequence', `${last.seq}`]];
+    const headers = [
+        ['KV-Operation', operation],
+        ['Nats-Expected-Last-Subject-Sequence', `${last.seq}`],
+    ];
     confirm(`${purges ? 'Purge' : 'Delete'} ${key}`, purges ? 'Purge' : 'Delete', {
-        destroys: { name: key, warning: purges ? 'This deletes the key and its history for good.' : 'This deletes the key. Its earlier values stay only as far as the bucket keeps a history.' },
+        destroys: {
+            name: key,
+            warning: purges
+                ? 'This deletes the key and its history for good.'
+                : 'This deletes the key. Its earlier values stay only as far as the bucket keeps a history.',
+        },
         command: js.command(purges ? 'kv purge' : 'kv del', [bucket, key], { force: true }),
         async run() {
-            await js.request(js.keySubject(`$KV.${bucket}.${key}`), encode(''), { headers: purges ? [...headers, ['Nats-Rollup', 'sub']] : headers }).catch((error) => {
-                throw hasCode(error, ERRORS.wrongSequence, ERRORS.sequenceInFlight) ? new Error('Another client has changed this key meanwhile. Cancel, and look at its value.') : error;
-            });
+            await js
+                .request(js.keySubject(`$KV.${bucket}.${key}`), encode(''), {
+                    headers: purges ? [...headers, ['Nats-Rollup', 'sub']] : headers,
+                })
+                .catch((error) => {
+                    throw hasCode(error, ERRORS.wrongSequence, ERRORS.sequenceInFlight)
+                        ? new Error('Another client has changed this key meanwhile. Cancel, and look at its value.')
+                        : error;
+                });
             go(address('bucket', { bucket }));
             return `${key} was ${purges ? 'purged' : 'deleted'}`;
         },
@@ -99,84 +170,210 @@ function removeKey({ js }, bucket, last, operation) {
 }
 
 /** @type {View} */
-export const bucketsView = (context) => streamList(context, {
-    title: 'Key-value buckets', noun: 'bucket', purpose: 'A bucket keeps values under keys, with a history, and tells its watchers of each change.',
-    nameOf: (stream) => (stream.startsWith('KV_') ? stream.slice(3) : undefined), linkTo: (bucket) => link(bucket, 'bucket', { bucket }),
-    columns: [['Description', (s) => s.config.description && name(s.config.description), 'wide'], ...placeColumns(context),
-        ['Keys', (s) => count(s.state.num_subjects ?? 0), 'n'], ['History', (s) => `${s.config.max_msgs_per_subject}`, 'n'], ['Size', (s) => size(s.state.bytes), 'n'],
-        ['Last change', (s) => when(s.state.last_ts), 'n']],
-    create: () => createBucket(context, {
-        noun: 'bucket', command: 'kv add', page: 'bucket',
-        settings: [{
-            label: 'History', key: 'max_msgs_per_subject', option: 'history', example: '1', hint: `Values kept of each key, up to ${HISTORY_MAX}`,
-            kind: { ...KINDS.count, read(text) {
-                const n = KINDS.count.read(text);
-                if (n < 1 || n > HISTORY_MAX)
-                    throw new Error(`Write a number from 1 to ${HISTORY_MAX}.`);
-                return n;
-            } },
-        }],
-        configOf: (bucket) => ({ name: `KV_${bucket}`, subjects: [`$KV.${bucket}.>`], max_msgs_per_subject: 1, deny_delete: true }),
-    }),
-});
+export const bucketsView = (context) =>
+    streamList(context, {
+        title: 'Key-value buckets',
+        noun: 'bucket',
+        purpose: 'A bucket keeps values under keys, with a history, and tells its watchers of each change.',
+        nameOf: (stream) => (stream.startsWith('KV_') ? stream.slice(3) : undefined),
+        linkTo: (bucket) => link(bucket, 'bucket', { bucket }),
+        columns: [
+            ['Description', (s) => s.config.description && name(s.config.description), 'wide'],
+            ...placeColumns(context),
+            ['Keys', (s) => count(s.state.num_subjects ?? 0), 'n'],
+            ['History', (s) => `${s.config.max_msgs_per_subject}`, 'n'],
+            ['Size', (s) => size(s.state.bytes), 'n'],
+            ['Last change', (s) => when(s.state.last_ts), 'n'],
+        ],
+        create: () =>
+            createBucket(context, {
+                noun: 'bucket',
+                command: 'kv add',
+                page: 'bucket',
+                settings: [
+                    {
+                        label: 'History',
+                        key: 'max_msgs_per_subject',
+                        option: 'history',
+                        example: '1',
+                        hint: `Values kept of each key, up to ${HISTORY_MAX}`,
+                        kind: {
+                            ...KINDS.count,
+                            read(text) {
+                                const n = KINDS.count.read(text);
+                                if (n < 1 || n > HISTORY_MAX)
+                                    throw new Error(`Write a number from 1 to ${HISTORY_MAX}.`);
+                                return n;
+                            },
+                        },
+                    },
+                ],
+                configOf: (bucket) => ({
+                    name: `KV_${bucket}`,
+                    subjects: [`$KV.${bucket}.>`],
+                    max_msgs_per_subject: 1,
+                    deny_delete: true,
+                }),
+            }),
+    });
 
 /** @type {(context: Context, bucket: string) => Child} */
 function keysTab(context, bucket) {
-    const { params } = context, search = () => params.search?.trim() ?? '';
+    const { params } = context,
+        search = () => params.search?.trim() ?? '';
     const isPattern = () => PATTERN.test(search()) && !KEY.test(search());
     const load = valuesLoader(context, `KV_${bucket}`, {
         filter: (info) => (isPattern() ? prefixOf(info) + search() : '>'),
         exactly: (info) => (KEY.test(search()) ? prefixOf(info) + search() : undefined),
         nameOf: (m) => (!removal(m) && (isPattern() || contains(keyOf(m), search())) ? keyOf(m) : undefined),
     });
-    return card(head('Keys', searchField(params, 'Text, or a pattern such as shop.*', refresh)), panel(context, load, (found) => [
-        found.rows.length > 0 ? table([
-            ['Key', (m) => name(link(m.name, 'key', { bucket, key: m.name }), m.name)], ['Value', (m) => preview(m.data), 'wide'],
-            ['Revision', (m) => `${m.seq}`, 'n'], ['Size', (m) => size(m.data.length), 'n'], ['Changed', (m) => when(m.time), 'n']], found.rows)
-            : search() || !found.whole ? noMatch(found)
-                : empty('No keys yet', 'Keys that your programs put into this bucket will appear here.', button('Create the first key', () => editKey(context, found.info, {}), 'primary')),
-        valuesPager(params, found)]));
+    return card(
+        head('Keys', searchField(params, 'Text, or a pattern such as shop.*', refresh)),
+        panel(context, load, (found) => [
+            found.rows.length > 0
+                ? table(
+                      [
+                          ['Key', (m) => name(link(m.name, 'key', { bucket, key: m.name }), m.name)],
+                          ['Value', (m) => preview(m.data), 'wide'],
+                          ['Revision', (m) => `${m.seq}`, 'n'],
+                          ['Size', (m) => size(m.data.length), 'n'],
+                          ['Changed', (m) => when(m.time), 'n'],
+                      ],
+                      found.rows,
+                  )
+                : search() || !found.whole
+                  ? noMatch(found)
+                  : empty(
+                        'No keys yet',
+                        'Keys that your programs put into this bucket will appear here.',
+                        button('Create the first key', () => editKey(context, found.info, {}), 'primary'),
+                    ),
+            valuesPager(params, found),
+        ]),
+    );
 }
 
 /** @type {View} */
 export function bucketView(context) {
-    const { js, params } = context, bucket = token(params.bucket), stream = `KV_${bucket}`, watches = params.tab === 'watch';
-    const changes = new MessageList(revisionLine, (m) => [messageBody(m), actions(linkButton('Open the key', address('key', { bucket, key: keyOf(m) })))]);
+    const { js, params } = context,
+        bucket = token(params.bucket),
+        stream = `KV_${bucket}`,
+        watches = params.tab === 'watch';
+    const changes = new MessageList(revisionLine, (m) => [
+        messageBody(m),
+        actions(linkButton('Open the key', address('key', { bucket, key: keyOf(m) }))),
+    ]);
     return [
-        panel(context, () => js.streamInfo(stream), (info) => [
-            heading([link('Key-value', 'buckets')], bucket, [info.config.mirror && badge(`mirror of ${info.config.mirror.name}`, 'note'), replicas(info.cluster)],
-                !info.config.mirror && button('New key', () => editKey(context, info, {}), 'primary'), linkButton('Settings', address('stream', { stream, tab: 'settings' })),
-                button('Delete', () => deleteStream(context, { stream, name: bucket, noun: 'bucket', command: 'kv del', list: 'buckets' }), 'danger')),
-            tiles([['Keys, with deleted ones', exact(info.state.num_subjects ?? 0)], ['Size', size(info.state.bytes)], ['History', `${info.config.max_msgs_per_subject}`],
-                ['Time to live', info.config.max_age > 0 ? writeDuration(info.config.max_age) : 'unlimited'], ['Last change', when(info.state.last_ts) ?? '–']])]),
-        tabs('Parts of the bucket', [['Keys', address('bucket', { bucket }), !watches], ['Watch', address('bucket', { bucket, tab: 'watch' }), watches]]),
-        watches ? card(follower(context, stream, changes, '>')) : keysTab(context, bucket)];
+        panel(
+            context,
+            () => js.streamInfo(stream),
+            (info) => [
+                heading(
+                    [link('Key-value', 'buckets')],
+                    bucket,
+                    [
+                        info.config.mirror && badge(`mirror of ${info.config.mirror.name}`, 'note'),
+                        replicas(info.cluster),
+                    ],
+                    !info.config.mirror && button('New key', () => editKey(context, info, {}), 'primary'),
+                    linkButton('Settings', address('stream', { stream, tab: 'settings' })),
+                    button(
+                        'Delete',
+                        () =>
+                            deleteStream(context, {
+                                stream,
+                                name: bucket,
+                                noun: 'bucket',
+                                command: 'kv del',
+                                list: 'buckets',
+                            }),
+                        'danger',
+                    ),
+                ),
+                tiles([
+                    ['Keys, with deleted ones', exact(info.state.num_subjects ?? 0)],
+                    ['Size', size(info.state.bytes)],
+                    ['History', `${info.config.max_msgs_per_subject}`],
+                    ['Time to live', info.config.max_age > 0 ? writeDuration(info.config.max_age) : 'unlimited'],
+                    ['Last change', when(info.state.last_ts) ?? '–'],
+                ]),
+            ],
+        ),
+        tabs('Parts of the bucket', [
+            ['Keys', address('bucket', { bucket }), !watches],
+            ['Watch', address('bucket', { bucket, tab: 'watch' }), watches],
+        ]),
+        watches ? card(follower(context, stream, changes, '>')) : keysTab(context, bucket),
+    ];
 }
 
 /** @type {View} */
 export function keyView(context) {
-    const { js, params, signal } = context, bucket = token(params.bucket), key = params.key ?? '';
+    const { js, params, signal } = context,
+        bucket = token(params.bucket),
+        key = params.key ?? '';
     /** @type {{ info: StreamInfo, last?: StoredMessage, history: StoredMessage[] }} */
     let shown;
     const load = whenChanged(context, `KV_${bucket}`, async (info) => {
-        const subject = prefixOf(info) + key, last = await js.message(info, { last_by_subj: subject });
+        const subject = prefixOf(info) + key,
+            last = await js.message(info, { last_by_subj: subject });
         if (shown === undefined || identity(shown.last) !== identity(last)) {
-            const earlier = last && info.config.max_msgs_per_subject !== 1 ? (await page(forward(js, info, subject, 1n, last.seq - 1n), HISTORY_MAX, signal)).messages : [];
+            const earlier =
+                last && info.config.max_msgs_per_subject !== 1
+                    ? (await page(forward(js, info, subject, 1n, last.seq - 1n), HISTORY_MAX, signal)).messages
+                    : [];
             shown = { info, last, history: last ? [last, ...earlier.reverse()] : [] };
         }
         return shown;
     });
     /** @type {(label: string, m: StoredMessage, style?: 'primary') => Child} */
-    const editButton = (label, m, style) => !shown.info.config.mirror && asText(m.data) !== undefined &&
-        button(label, () => editKey(context, shown.info, { key, revision: shown.last?.seq, text: asText(m.data), ttl: ttlOf(shown.last) }), style);
+    const editButton = (label, m, style) =>
+        !shown.info.config.mirror &&
+        asText(m.data) !== undefined &&
+        button(
+            label,
+            () =>
+                editKey(context, shown.info, {
+                    key,
+                    revision: shown.last?.seq,
+                    text: asText(m.data),
+                    ttl: ttlOf(shown.last),
+                }),
+            style,
+        );
     const value = drawnOnce((m) => payload(m.data, key));
-    const revisions = new MessageList(revisionLine, (m) => [messageBody(m), !removal(m) && actions(editButton('Restore this value', m))]);
+    const revisions = new MessageList(revisionLine, (m) => [
+        messageBody(m),
+        !removal(m) && actions(editButton('Restore this value', m)),
+    ]);
 
     return panel(context, load, ({ info, last, history }) => [
-        heading([link('Key-value', 'buckets'), link(bucket, 'bucket', { bucket })], key, last && badge(removal(last) ?? `revision ${last.seq}`, removal(last) ? 'warning' : 'note'),
-            last && !info.config.mirror && [editButton('Edit', last, 'primary'), !removal(last) && button('Delete', () => removeKey(context, bucket, last, 'DEL'), 'danger'),
-                button('Purge', () => removeKey(context, bucket, last, 'PURGE'), 'danger')]),
-        last === undefined ? card(empty('No such key', 'It was never set, or has expired.')) : [
-            card(head('Value', h('span', 'soft', 'changed ', when(last.time))), removal(last) ? h('p', 'soft', `The key was ${removal(last)}.`) : value(last)),
-            card(head('History', info.config.max_msgs_per_subject === 1 && h('span', 'soft', 'This bucket keeps only the last value.')), revisions.draw(history))]]);
+        heading(
+            [link('Key-value', 'buckets'), link(bucket, 'bucket', { bucket })],
+            key,
+            last && badge(removal(last) ?? `revision ${last.seq}`, removal(last) ? 'warning' : 'note'),
+            last &&
+                !info.config.mirror && [
+                    editButton('Edit', last, 'primary'),
+                    !removal(last) && button('Delete', () => removeKey(context, bucket, last, 'DEL'), 'danger'),
+                    button('Purge', () => removeKey(context, bucket, last, 'PURGE'), 'danger'),
+                ],
+        ),
+        last === undefined
+            ? card(empty('No such key', 'It was never set, or has expired.'))
+            : [
+                  card(
+                      head('Value', h('span', 'soft', 'changed ', when(last.time))),
+                      removal(last) ? h('p', 'soft', `The key was ${removal(last)}.`) : value(last),
+                  ),
+                  card(
+                      head(
+                          'History',
+                          info.config.max_msgs_per_subject === 1 &&
+                              h('span', 'soft', 'This bucket keeps only the last value.'),
+                      ),
+                      revisions.draw(history),
+                  ),
+              ],
+    ]);
 }

@@ -26,41 +26,95 @@ function oldestMessage(context, stream, consumer) {
     const load = async () => {
         const [c, info] = await Promise.all([js.consumerInfo(stream, consumer), js.streamInfo(stream)]);
         const filters = (filtersOf(c).length > 0 ? filtersOf(c) : ['>']).slice(0, FILTERS_MAX);
-        const firstFrom = async (/** @type {bigint} */ seq) => (await Promise.all(filters.map((filter) => js.message(info, { seq, next_by_subj: filter }))))
-            .filter((m) => m !== undefined).sort((a, b) => Number(a.seq - b.seq)).at(0);
-        const floor = BigInt(c.ack_floor.stream_seq), delivered = BigInt(c.delivered.stream_seq);
+        const firstFrom = async (/** @type {bigint} */ seq) =>
+            (await Promise.all(filters.map((filter) => js.message(info, { seq, next_by_subj: filter }))))
+                .filter((m) => m !== undefined)
+                .sort((a, b) => Number(a.seq - b.seq))
+                .at(0);
+        const floor = BigInt(c.ack_floor.stream_seq),
+            delivered = BigInt(c.delivered.stream_seq);
         if (c.num_ack_pending > 0)
             return { title: 'Oldest unacknowledged message', message: await firstFrom(floor + 1n) };
         const mayHaveGivenUp = c.config.max_deliver > 0 && deadLetterSubject(c) === undefined;
-        const left = !mayHaveGivenUp ? undefined : info.config.retention === 'workqueue' ? await firstFrom(1n) : c.num_redelivered > 0 ? await firstFrom(floor + 1n) : undefined;
+        const left = !mayHaveGivenUp
+            ? undefined
+            : info.config.retention === 'workqueue'
+              ? await firstFrom(1n)
+              : c.num_redelivered > 0
+                ? await firstFrom(floor + 1n)
+                : undefined;
         if (left !== undefined && left.seq <= delivered)
             return { title: 'Oldest message that it has given up', message: left };
         return { title: 'Next message', message: c.num_pending > 0 ? await firstFrom(delivered + 1n) : undefined };
     };
     return panel(context, load, ({ title, message: m }) => {
-        if (m === undefined)
-            return undefined;
-        return card(head(title,
-            h('span', 'soft', link(`Message ${m.seq}`, 'message', { stream, seq: `${m.seq}` }), ' on ', h('code', 'plain', m.subject), ', stored ', when(m.time))), body(m));
+        if (m === undefined) return undefined;
+        return card(
+            head(
+                title,
+                h(
+                    'span',
+                    'soft',
+                    link(`Message ${m.seq}`, 'message', { stream, seq: `${m.seq}` }),
+                    ' on ',
+                    h('code', 'plain', m.subject),
+                    ', stored ',
+                    when(m.time),
+                ),
+            ),
+            body(m),
+        );
     });
 }
 
 /** @type {View} */
 export function consumerView(context) {
-    const { js, params } = context, stream = token(params.stream), consumer = token(params.consumer);
-    const lag = chart('Lag', ['pending', 'unacknowledged']), deliveries = chart('Deliveries', ['per second']), meter = rateMeter(), settings = configCard();
+    const { js, params } = context,
+        stream = token(params.stream),
+        consumer = token(params.consumer);
+    const lag = chart('Lag', ['pending', 'unacknowledged']),
+        deliveries = chart('Deliveries', ['per second']),
+        meter = rateMeter(),
+        settings = configCard();
     const oldest = oldestMessage(context, stream, consumer);
-    return panel(context, () => js.consumerInfo(stream, consumer), (c) => [
-        heading([link('Streams', 'streams'), link(stream, 'stream', { stream, tab: 'consumers' })], consumer, [badge(...stateOf(c)), replicas(c.cluster)],
-            deadLetterSubject(c) && linkButton('Dead letters', address('dead-letters', { stream, consumer })),
-            c.paused ? button('Resume', () => resumeConsumer(context, c), 'primary') : button('Pause', () => pauseConsumer(context, c)),
-            button('Reset', () => resetConsumer(context, c), 'danger'), button('Delete', () => deleteConsumer(context, c), 'danger')),
-        h('div', 'stack', c.paused === true && notice('note', `Nothing is delivered until ${localTime(c.config.pause_until)}.`),
-            [c.midge_problem, c.midge_dead_letter?.error].map((text) => text && notice('error', text)), c.midge_warnings?.map((text) => notice('warning', text))),
-        tiles([['Pending', exact(c.num_pending)], ['Unacknowledged', exact(c.num_ack_pending)], ['Redelivered', exact(c.num_redelivered), c.num_redelivered > 0 && 'warning'],
-            ['Waiting pulls', c.config.deliver_subject ? undefined : exact(c.num_waiting)], ['Acknowledged up to', `${c.ack_floor.stream_seq}`],
-            ['Last delivery', when(c.delivered.last_active) ?? '–']]),
-        h('div', 'columns', lag(c.num_pending, c.num_ack_pending), deliveries(meter(c.delivered.consumer_seq))),
-        h('div', 'stack', c.midge_blocked_keys && card(head('Blocked keys, up to the ten oldest'), blockedKeys(context, [c]))),
-        oldest, settings(c.config, describe(CONSUMER_SETTINGS, c.config))]);
+    return panel(
+        context,
+        () => js.consumerInfo(stream, consumer),
+        (c) => [
+            heading(
+                [link('Streams', 'streams'), link(stream, 'stream', { stream, tab: 'consumers' })],
+                consumer,
+                [badge(...stateOf(c)), replicas(c.cluster)],
+                deadLetterSubject(c) && linkButton('Dead letters', address('dead-letters', { stream, consumer })),
+                c.paused
+                    ? button('Resume', () => resumeConsumer(context, c), 'primary')
+                    : button('Pause', () => pauseConsumer(context, c)),
+                button('Reset', () => resetConsumer(context, c), 'danger'),
+                button('Delete', () => deleteConsumer(context, c), 'danger'),
+            ),
+            h(
+                'div',
+                'stack',
+                c.paused === true && notice('note', `Nothing is delivered until ${localTime(c.config.pause_until)}.`),
+                [c.midge_problem, c.midge_dead_letter?.error].map((text) => text && notice('error', text)),
+                c.midge_warnings?.map((text) => notice('warning', text)),
+            ),
+            tiles([
+                ['Pending', exact(c.num_pending)],
+                ['Unacknowledged', exact(c.num_ack_pending)],
+                ['Redelivered', exact(c.num_redelivered), c.num_redelivered > 0 && 'warning'],
+                ['Waiting pulls', c.config.deliver_subject ? undefined : exact(c.num_waiting)],
+                ['Acknowledged up to', `${c.ack_floor.stream_seq}`],
+                ['Last delivery', when(c.delivered.last_active) ?? '–'],
+            ]),
+            h('div', 'columns', lag(c.num_pending, c.num_ack_pending), deliveries(meter(c.delivered.consumer_seq))),
+            h(
+                'div',
+                'stack',
+                c.midge_blocked_keys && card(head('Blocked keys, up to the ten oldest'), blockedKeys(context, [c])),
+            ),
+            oldest,
+            settings(c.config, describe(CONSUMER_SETTINGS, c.config)),
+        ],
+    );
 }

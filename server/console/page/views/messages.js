@@ -9,7 +9,19 @@ import { confirm } from '../ui/dialog.js';
 import { h } from '../ui/dom.js';
 import { drawnOnce, messageBody, messageLine, MessageList } from '../ui/message.js';
 import { panel, whenChanged } from '../ui/panel.js';
-import { actions, badge, button, card, contains, empty, facts, filterForm, heading, linkButton, PAGE } from '../ui/widgets.js';
+import {
+    actions,
+    badge,
+    button,
+    card,
+    contains,
+    empty,
+    facts,
+    filterForm,
+    heading,
+    linkButton,
+    PAGE,
+} from '../ui/widgets.js';
 import { deadLetterOf, failure, redriveOne } from './dead_letter_changes.js';
 
 const FOLLOWED_MAX = 200;
@@ -20,7 +32,10 @@ export const sequenceOf = (text) => (/^\d{1,20}$/.test(text ?? '') ? BigInt(text
 
 /** @type {(message: Message, search?: string) => boolean} */
 export const matches = ({ subject, headers, data }, search) =>
-    !search || contains(subject, search) || headers.some((pair) => contains(pair.join(': '), search)) || contains(decode(data), search);
+    !search ||
+    contains(subject, search) ||
+    headers.some((pair) => contains(pair.join(': '), search)) ||
+    contains(decode(data), search);
 
 /**
  * Returns the sequence that the user means by a number, a time, or a duration before now.
@@ -28,13 +43,20 @@ export const matches = ({ subject, headers, data }, search) =>
  */
 async function resolveStart({ js }, info, text) {
     const seq = sequenceOf(text);
-    if (seq !== undefined)
-        return seq;
-    const time = /^\d{4}-\d\d-\d\d/.test(text) ? Date.parse(text.length === 10 ? `${text}T00:00` : text.replace(' ', 'T'))
-        : /^[\d.]+\s*[a-z]/.test(text) ? Date.now() - Number(readDuration(text)) / 1e6 : NaN;
+    if (seq !== undefined) return seq;
+    const time = /^\d{4}-\d\d-\d\d/.test(text)
+        ? Date.parse(text.length === 10 ? `${text}T00:00` : text.replace(' ', 'T'))
+        : /^[\d.]+\s*[a-z]/.test(text)
+          ? Date.now() - Number(readDuration(text)) / 1e6
+          : NaN;
     if (Number.isNaN(time))
-        throw new Error('Start at a sequence such as 120, a time such as 2030-01-31 08:00, or a duration ago such as 15m.');
-    return (await js.message(info, { start_time: new Date(Math.max(time, 1)).toISOString() }))?.seq ?? BigInt(info.state.last_seq) + 1n;
+        throw new Error(
+            'Start at a sequence such as 120, a time such as 2030-01-31 08:00, or a duration ago such as 15m.',
+        );
+    return (
+        (await js.message(info, { start_time: new Date(Math.max(time, 1)).toISOString() }))?.seq ??
+        BigInt(info.state.last_seq) + 1n
+    );
 }
 
 /** @type {(context: Context, stream: string, message: StoredMessage) => void} */
@@ -49,9 +71,15 @@ function deleteMessage({ js }, stream, { seq, time }) {
 /** @type {(context: Context, stream: string, message: StoredMessage, ...more: Child[]) => Child} */
 export function storedMessage(context, stream, message, ...more) {
     const letter = deadLetterOf(stream, message);
-    return [letter && failure(letter), messageBody(message), actions(
-        letter && button('Redrive', () => redriveOne(context, letter), 'primary'), more,
-        button('Delete message', () => deleteMessage(context, stream, message), 'danger'))];
+    return [
+        letter && failure(letter),
+        messageBody(message),
+        actions(
+            letter && button('Redrive', () => redriveOne(context, letter), 'primary'),
+            more,
+            button('Delete message', () => deleteMessage(context, stream, message), 'danger'),
+        ),
+    ];
 }
 
 /**
@@ -59,27 +87,60 @@ export function storedMessage(context, stream, message, ...more) {
  * @type {(context: Context, stream: string, list: MessageList<StoredMessage>, filter: string) => Child}
  */
 export function follower(context, stream, list, filter) {
-    const { js, params, signal } = context, filtered = filter !== '>' || Boolean(params.search);
+    const { js, params, signal } = context,
+        filtered = filter !== '>' || Boolean(params.search);
     /** @type {{ messages: StoredMessage[], seen?: bigint, created?: string, skipped: bigint }} */
     let state = { messages: [], skipped: 0n };
     const load = async () => {
-        const before = state, info = await js.streamInfo(stream), last = BigInt(info.state.last_seq);
-        const { messages, seen, skipped } = info.created === before.created ? before : { messages: [], seen: undefined, skipped: 0n };
-        if (seen !== undefined && (list.isOpen || last <= seen))
-            return { ...before, waiting: last - seen };
-        const fresh = await page(backward(js, info, filter, (seen ?? 0n) + 1n, last), PAGE, signal, (m) => matches(m, params.search));
+        const before = state,
+            info = await js.streamInfo(stream),
+            last = BigInt(info.state.last_seq);
+        const { messages, seen, skipped } =
+            info.created === before.created ? before : { messages: [], seen: undefined, skipped: 0n };
+        if (seen !== undefined && (list.isOpen || last <= seen)) return { ...before, waiting: last - seen };
+        const fresh = await page(backward(js, info, filter, (seen ?? 0n) + 1n, last), PAGE, signal, (m) =>
+            matches(m, params.search),
+        );
         // With a filter, only the range that was not read is known, and not how many of its messages match.
-        const missed = seen === undefined ? 0n : filtered ? (fresh.resume ?? seen) - seen : last - seen - BigInt(fresh.messages.length);
+        const missed =
+            seen === undefined
+                ? 0n
+                : filtered
+                  ? (fresh.resume ?? seen) - seen
+                  : last - seen - BigInt(fresh.messages.length);
         if (state === before)
-            state = { messages: [...fresh.messages, ...messages].slice(0, FOLLOWED_MAX), seen: last, created: info.created, skipped: skipped + missed };
+            state = {
+                messages: [...fresh.messages, ...messages].slice(0, FOLLOWED_MAX),
+                seen: last,
+                created: info.created,
+                skipped: skipped + missed,
+            };
         return { ...state, waiting: 0n };
     };
-    return panel(context, load, ({ messages, skipped, waiting }) => [
-        h('div', 'live soft', list.isOpen ? badge('paused', 'note') : badge('live', 'good'),
-            list.isOpen ? `Close the open message to go on. ${plural(waiting, 'message')} arrived meanwhile.` : 'New messages appear at the top.',
-            skipped > 0n && badge(`skipped ${filtered ? 'up to ' : ''}${plural(skipped, 'message')}`, 'warning',
-                'They arrived faster than this view reads, or were removed before it could read them.')),
-        messages.length === 0 ? empty('Waiting for messages', 'Nothing that matches has arrived yet.') : list.draw(messages)], { every: FOLLOW_MS });
+    return panel(
+        context,
+        load,
+        ({ messages, skipped, waiting }) => [
+            h(
+                'div',
+                'live soft',
+                list.isOpen ? badge('paused', 'note') : badge('live', 'good'),
+                list.isOpen
+                    ? `Close the open message to go on. ${plural(waiting, 'message')} arrived meanwhile.`
+                    : 'New messages appear at the top.',
+                skipped > 0n &&
+                    badge(
+                        `skipped ${filtered ? 'up to ' : ''}${plural(skipped, 'message')}`,
+                        'warning',
+                        'They arrived faster than this view reads, or were removed before it could read them.',
+                    ),
+            ),
+            messages.length === 0
+                ? empty('Waiting for messages', 'Nothing that matches has arrived yet.')
+                : list.draw(messages),
+        ],
+        { every: FOLLOW_MS },
+    );
 }
 
 /**
@@ -90,15 +151,18 @@ function pages(context, stream, list, filter) {
     const { js, params, signal } = context;
     const read = async (/** @type {StreamInfo} */ info) => {
         const last = BigInt(info.state.last_seq);
-        const start = params.from ? await resolveStart(context, info, params.from) : sequenceOf(params.to) ?? last;
-        const walk = params.from ? forward(js, info, filter, start, last) : backward(js, info, filter, 1n, start < last ? start : last);
-        return { ...await page(walk, PAGE, signal, (m) => matches(m, params.search)), state: info.state, start };
+        const start = params.from ? await resolveStart(context, info, params.from) : (sequenceOf(params.to) ?? last);
+        const walk = params.from
+            ? forward(js, info, filter, start, last)
+            : backward(js, info, filter, 1n, start < last ? start : last);
+        return { ...(await page(walk, PAGE, signal, (m) => matches(m, params.search))), state: info.state, start };
     };
     /** @type {Awaited<ReturnType<typeof read>> | undefined} */
     let shown;
     const poll = whenChanged(context, stream, read);
     // A page that the user reads holds still, and a search is not repeated unasked.
-    const load = async (/** @type {boolean} */ forced) => (shown = forced || !shown || !(list.isOpen || params.search) ? await poll(forced) : shown);
+    const load = async (/** @type {boolean} */ forced) =>
+        (shown = forced || !shown || !(list.isOpen || params.search) ? await poll(forced) : shown);
 
     return panel(context, load, ({ messages, examined, resume, state, start }) => {
         const onward = resume !== undefined && `${resume}`;
@@ -106,41 +170,107 @@ function pages(context, stream, list, filter) {
         const older = params.from ? start > state.first_seq && start > 1n && `${start - 1n}` : onward;
         const order = params.from ? 'Oldest first' : 'Newest first';
         if (state.messages === 0)
-            return empty('No messages', state.last_seq > 0 ? 'All messages were consumed or removed. New ones will appear here.' : 'Publish to one of the stream\'s subjects, and the message will appear here.');
+            return empty(
+                'No messages',
+                state.last_seq > 0
+                    ? 'All messages were consumed or removed. New ones will appear here.'
+                    : "Publish to one of the stream's subjects, and the message will appear here.",
+            );
         return [
-            messages.length > 0 ? list.draw(messages)
-                : empty(resume === undefined ? 'Nothing matches' : 'No match so far', resume === undefined ? 'There is no such message in this direction.' : `Go on with "${params.from ? 'Newer' : 'Older'}" to search more messages.`),
-            h('div', 'pager',
-                h('span', 'soft', params.search ? `${order}. ${exact(messages.length)} of ${plural(examined, 'searched message')} match.` : order),
+            messages.length > 0
+                ? list.draw(messages)
+                : empty(
+                      resume === undefined ? 'Nothing matches' : 'No match so far',
+                      resume === undefined
+                          ? 'There is no such message in this direction.'
+                          : `Go on with "${params.from ? 'Newer' : 'Older'}" to search more messages.`,
+                  ),
+            h(
+                'div',
+                'pager',
+                h(
+                    'span',
+                    'soft',
+                    params.search
+                        ? `${order}. ${exact(messages.length)} of ${plural(examined, 'searched message')} match.`
+                        : order,
+                ),
                 linkButton('Newest', Boolean(params.from || params.to) && changed({ from: undefined, to: undefined })),
-                linkButton('Newer', newer && changed({ from: newer, to: undefined })), linkButton('Older', older && changed({ from: undefined, to: older })),
-                linkButton('Oldest', older && changed({ from: `${state.first_seq}`, to: undefined })))];
+                linkButton('Newer', newer && changed({ from: newer, to: undefined })),
+                linkButton('Older', older && changed({ from: undefined, to: older })),
+                linkButton('Oldest', older && changed({ from: `${state.first_seq}`, to: undefined })),
+            ),
+        ];
     });
 }
 
 /** @type {(context: Context, stream: string) => Child} */
 export function messageBrowser(context, stream) {
-    const { params } = context, filter = params.subject || '>';
-    const list = new MessageList((/** @type {StoredMessage} */ m) => messageLine(`${m.seq}`, m.time, m.subject, m.data),
-        (m) => storedMessage(context, stream, m, linkButton('Permalink', address('message', { stream, seq: `${m.seq}` }))));
-    const form = filterForm(params, [['subject', 'Subject', 'all subjects'], ['from', 'Start at', 'sequence, time, or 15m'], ['search', 'Search', 'text in payload or headers']],
-        'Apply', { to: undefined });
-    form.append(params.live ? linkButton('Stop following', changed({ live: undefined })) : linkButton('Follow live', changed({ live: '1', from: undefined, to: undefined })));
+    const { params } = context,
+        filter = params.subject || '>';
+    const list = new MessageList(
+        (/** @type {StoredMessage} */ m) => messageLine(`${m.seq}`, m.time, m.subject, m.data),
+        (m) =>
+            storedMessage(context, stream, m, linkButton('Permalink', address('message', { stream, seq: `${m.seq}` }))),
+    );
+    const form = filterForm(
+        params,
+        [
+            ['subject', 'Subject', 'all subjects'],
+            ['from', 'Start at', 'sequence, time, or 15m'],
+            ['search', 'Search', 'text in payload or headers'],
+        ],
+        'Apply',
+        { to: undefined },
+    );
+    form.append(
+        params.live
+            ? linkButton('Stop following', changed({ live: undefined }))
+            : linkButton('Follow live', changed({ live: '1', from: undefined, to: undefined })),
+    );
     try {
         checkSubject(filter, { wildcards: true });
     } catch (error) {
-        return card(form, panel(context, () => Promise.reject(error), () => undefined));
+        return card(
+            form,
+            panel(
+                context,
+                () => Promise.reject(error),
+                () => undefined,
+            ),
+        );
     }
     return card(form, (params.live && !params.from ? follower : pages)(context, stream, list, filter));
 }
 
 /** @type {View} */
 export function messageView(context) {
-    const { js, params } = context, stream = token(params.stream), seq = sequenceOf(params.seq) || 1n;
+    const { js, params } = context,
+        stream = token(params.stream),
+        seq = sequenceOf(params.seq) || 1n;
     const body = drawnOnce((m) => storedMessage(context, stream, m));
-    return [heading([link('Streams', 'streams'), link(stream, 'stream', { stream })], `Message ${seq}`, undefined,
-        linkButton('Show in the stream', address('stream', { stream, from: `${seq}` }))),
-    card(panel(context, whenChanged(context, stream, (info) => js.message(info, { seq })), (m) => (m === undefined
-        ? empty('No such message', 'It was consumed or deleted, or a limit has removed it.')
-        : [facts([['Subject', h('code', 'plain', m.subject)], ['Stored', h('time', { title: m.time }, localTime(m.time))]]), body(m)])))];
+    return [
+        heading(
+            [link('Streams', 'streams'), link(stream, 'stream', { stream })],
+            `Message ${seq}`,
+            undefined,
+            linkButton('Show in the stream', address('stream', { stream, from: `${seq}` })),
+        ),
+        card(
+            panel(
+                context,
+                whenChanged(context, stream, (info) => js.message(info, { seq })),
+                (m) =>
+                    m === undefined
+                        ? empty('No such message', 'It was consumed or deleted, or a limit has removed it.')
+                        : [
+                              facts([
+                                  ['Subject', h('code', 'plain', m.subject)],
+                                  ['Stored', h('time', { title: m.time }, localTime(m.time))],
+                              ]),
+                              body(m),
+                          ],
+            ),
+        ),
+    ];
 }

@@ -14,38 +14,68 @@ import { noMatch, valuesLoader, valuesPager } from './values.js';
 const RETAINED = '$MQTT.rmsgs.';
 
 /** @type {(subject: string) => string} the inverse of the mapping in runtime/mqtt/topic.h */
-const topicOf = (subject) => subject.replace(/\/\.|\/\/|\/(20|09|0A|0C|0D|7F|2A|3E)|\/|\./g, (found, code) =>
-    (code ? String.fromCharCode(parseInt(code, 16)) : found === '//' ? '.' : found === '/' ? '' : '/'));
+const topicOf = (subject) =>
+    subject.replace(/\/\.|\/\/|\/(20|09|0A|0C|0D|7F|2A|3E)|\/|\./g, (found, code) =>
+        code ? String.fromCharCode(parseInt(code, 16)) : found === '//' ? '.' : found === '/' ? '' : '/',
+    );
 
 /** @type {(subject: string) => string} */
-const topicFilterOf = (subject) => topicOf(subject.split('.').map((word) => (word === '*' ? '+' : word === '>' ? '#' : word)).join('.'));
+const topicFilterOf = (subject) =>
+    topicOf(
+        subject
+            .split('.')
+            .map((word) => (word === '*' ? '+' : word === '>' ? '#' : word))
+            .join('.'),
+    );
 
 /**
  * The server creates MQTT's streams when it first needs them, so a missing stream is an empty one.
  * @template T
  * @param {(forced: boolean) => Promise<T>} load
  */
-const unlessMissing = (load) => (/** @type {boolean} */ forced) => load(forced).catch((error) => {
-    if (!hasCode(error, ERRORS.noStream))
-        throw error;
-    return undefined;
-});
+const unlessMissing = (load) => (/** @type {boolean} */ forced) =>
+    load(forced).catch((error) => {
+        if (!hasCode(error, ERRORS.noStream)) throw error;
+        return undefined;
+    });
 
-const unused = () => empty('No MQTT client has connected yet', ['A server that is started with ', h('code', '', '--mqtt 1883'), ' accepts MQTT clients.']);
+const unused = () =>
+    empty('No MQTT client has connected yet', [
+        'A server that is started with ',
+        h('code', '', '--mqtt 1883'),
+        ' accepts MQTT clients.',
+    ]);
 
 /** @type {View} */
 function retained(context) {
     const { params } = context;
     const load = valuesLoader(context, '$MQTT_rmsgs', {
         filter: () => '>',
-        nameOf: (m) => [topicOf(m.subject.slice(RETAINED.length))].find((topic) => !header(m, 'Nmqtt-RFlags')?.startsWith('-') && contains(topic, params.search)),
+        nameOf: (m) =>
+            [topicOf(m.subject.slice(RETAINED.length))].find(
+                (topic) => !header(m, 'Nmqtt-RFlags')?.startsWith('-') && contains(topic, params.search),
+            ),
     });
-    const list = new MessageList((/** @type {StoredMessage & { name: string }} */ m) =>
-        messageLine(`QoS ${(parseInt(header(m, 'Nmqtt-RFlags') ?? '0', 16) >> 1) & 3}`, m.time, m.name, m.data), (m) => payload(m.data, 'retained.bin'));
-    return panel(context, unlessMissing(load), (found) => (found === undefined ? unused() : [
-        found.rows.length > 0 ? list.draw(found.rows) : params.search || !found.whole ? noMatch(found)
-            : empty('No retained messages', 'The last message that a device has published to a topic with the retain flag will appear here.'),
-        valuesPager(params, found)]));
+    const list = new MessageList(
+        (/** @type {StoredMessage & { name: string }} */ m) =>
+            messageLine(`QoS ${(parseInt(header(m, 'Nmqtt-RFlags') ?? '0', 16) >> 1) & 3}`, m.time, m.name, m.data),
+        (m) => payload(m.data, 'retained.bin'),
+    );
+    return panel(context, unlessMissing(load), (found) =>
+        found === undefined
+            ? unused()
+            : [
+                  found.rows.length > 0
+                      ? list.draw(found.rows)
+                      : params.search || !found.whole
+                        ? noMatch(found)
+                        : empty(
+                              'No retained messages',
+                              'The last message that a device has published to a topic with the retain flag will appear here.',
+                          ),
+                  valuesPager(params, found),
+              ],
+    );
 }
 
 /**
@@ -55,10 +85,10 @@ function retained(context) {
 async function queued({ js }, queues, record) {
     const replies = await Promise.allSettled([
         ...(record.queue && queues ? [js.request(`${queues}.info`, encode(record.queue))] : []),
-        ...Object.values(record.cons ?? {}).map(async (c) => js.consumerInfo('$MQTT_msgs', token(c.durable_name)))]);
+        ...Object.values(record.cons ?? {}).map(async (c) => js.consumerInfo('$MQTT_msgs', token(c.durable_name))),
+    ]);
     return replies.reduce((sum, reply) => {
-        if (reply.status === 'rejected' && !hasCode(reply.reason, ERRORS.noConsumer))
-            throw reply.reason;
+        if (reply.status === 'rejected' && !hasCode(reply.reason, ERRORS.noConsumer)) throw reply.reason;
         return reply.status === 'fulfilled' ? sum + reply.value.num_pending + (reply.value.num_ack_pending ?? 0) : sum;
     }, 0);
 }
@@ -67,34 +97,83 @@ async function queued({ js }, queues, record) {
 function sessions(context) {
     const { js, params } = context;
     const records = valuesLoader(context, '$MQTT_sess', {
-        filter: () => '>', nameOf: (m) => [parseObject(decode(m.data))?.id].find((id) => typeof id === 'string' && id !== '' && contains(id, params.search)),
+        filter: () => '>',
+        nameOf: (m) =>
+            [parseObject(decode(m.data))?.id].find(
+                (id) => typeof id === 'string' && id !== '' && contains(id, params.search),
+            ),
     });
     const load = async (/** @type {boolean} */ forced) => {
-        const found = await records(forced), messages = js.streamInfo('$MQTT_msgs');
+        const found = await records(forced),
+            messages = js.streamInfo('$MQTT_msgs');
         /** @type {unknown} */
         let failure;
         const failed = (/** @type {unknown} */ error) => void (failure = error);
         messages.catch(failed);
         const rows = await mapSome(found.rows, async (m) => {
             const record = parseObject(decode(m.data)) ?? {};
-            return { ...m, record, queued: await messages.then(({ state }) => queued(context, state.midge_queues?.address, record)).catch(failed) };
+            return {
+                ...m,
+                record,
+                queued: await messages
+                    .then(({ state }) => queued(context, state.midge_queues?.address, record))
+                    .catch(failed),
+            };
         });
         return { ...found, rows, failure };
     };
-    return panel(context, unlessMissing(load), (found) => (found === undefined ? unused() : [
-        found.failure !== undefined && explain(found.failure),
-        found.rows.length > 0 ? table([
-            ['Client ID', (s) => name(s.name, s.name)],
-            ['Subscriptions', ({ record }) => (record.subs ? name(h('code', 'plain', Object.keys(record.subs).map(topicFilterOf).join(', '))) : undefined), 'wide'],
-            ['Queued', (s) => (s.queued === undefined ? undefined : count(s.queued)), 'n'], ['Last change', (s) => when(s.time), 'n']], found.rows)
-            : params.search || !found.whole ? noMatch(found) : empty('No lasting sessions', 'A device that asks the server to keep its session will appear here, also while it is away.'),
-        valuesPager(params, found)]), { every: 5000 });
+    return panel(
+        context,
+        unlessMissing(load),
+        (found) =>
+            found === undefined
+                ? unused()
+                : [
+                      found.failure !== undefined && explain(found.failure),
+                      found.rows.length > 0
+                          ? table(
+                                [
+                                    ['Client ID', (s) => name(s.name, s.name)],
+                                    [
+                                        'Subscriptions',
+                                        ({ record }) =>
+                                            record.subs
+                                                ? name(
+                                                      h(
+                                                          'code',
+                                                          'plain',
+                                                          Object.keys(record.subs).map(topicFilterOf).join(', '),
+                                                      ),
+                                                  )
+                                                : undefined,
+                                        'wide',
+                                    ],
+                                    ['Queued', (s) => (s.queued === undefined ? undefined : count(s.queued)), 'n'],
+                                    ['Last change', (s) => when(s.time), 'n'],
+                                ],
+                                found.rows,
+                            )
+                          : params.search || !found.whole
+                            ? noMatch(found)
+                            : empty(
+                                  'No lasting sessions',
+                                  'A device that asks the server to keep its session will appear here, also while it is away.',
+                              ),
+                      valuesPager(params, found),
+                  ],
+        { every: 5000 },
+    );
 }
 
 /** @type {View} */
 export function mqttView(context) {
     const showsSessions = context.params.tab === 'sessions';
-    return [heading([], 'MQTT', undefined, searchField(context.params, 'Search', refresh)),
-        tabs('Parts of MQTT', [['Retained messages', address('mqtt'), !showsSessions], ['Sessions', address('mqtt', { tab: 'sessions' }), showsSessions]]),
-        card(showsSessions ? sessions(context) : retained(context))];
+    return [
+        heading([], 'MQTT', undefined, searchField(context.params, 'Search', refresh)),
+        tabs('Parts of MQTT', [
+            ['Retained messages', address('mqtt'), !showsSessions],
+            ['Sessions', address('mqtt', { tab: 'sessions' }), showsSessions],
+        ]),
+        card(showsSessions ? sessions(context) : retained(context)),
+    ];
 }

@@ -22,12 +22,16 @@ const BYTES_PER_TICK = 2 << 20;
 const MODES = { publish: 'Publish', stream: 'Publish to a stream', request: 'Request' };
 
 /** @type {(text: string) => Fields} */
-const readHeaderLines = (text) => text.split('\n').filter((line) => line.trim() !== '').map((line) => {
-    const [, name, value] = /^\s*([!-9;-~]+):(.*)$/s.exec(line) ?? [];
-    if (name === undefined)
-        throw new Error(`"${line}" is not a header. Write each as "Name: value" on a line of its own.`);
-    return [name, value.trim()];
-});
+const readHeaderLines = (text) =>
+    text
+        .split('\n')
+        .filter((line) => line.trim() !== '')
+        .map((line) => {
+            const [, name, value] = /^\s*([!-9;-~]+):(.*)$/s.exec(line) ?? [];
+            if (name === undefined)
+                throw new Error(`"${line}" is not a header. Write each as "Name: value" on a line of its own.`);
+            return [name, value.trim()];
+        });
 
 /**
  * @param {Context} context
@@ -35,30 +39,55 @@ const readHeaderLines = (text) => text.split('\n').filter((line) => line.trim() 
  * @returns {import('../ui/dialog.js').Action}
  */
 export function publishAction({ nc, js }, start) {
-    const target = input('to', start.subject, 'orders.new'), mode = select('mode', MODES, start.mode);
-    const body = textarea('payload', '', 5, '{"item": "apple", "count": 3}'), lines = textarea('headers', '', 2, 'Name: value'), answer = h('div', 'stack');
+    const target = input('to', start.subject, 'orders.new'),
+        mode = select('mode', MODES, start.mode);
+    const body = textarea('payload', '', 5, '{"item": "apple", "count": 3}'),
+        lines = textarea('headers', '', 2, 'Name: value'),
+        answer = h('div', 'stack');
     return {
-        verb: 'Send', body: [fields(field('Subject', target), !start.mode && field('Kind', mode)), field('Payload', body), field('Headers', lines), answer],
+        verb: 'Send',
+        body: [
+            fields(field('Subject', target), !start.mode && field('Kind', mode)),
+            field('Payload', body),
+            field('Headers', lines),
+            answer,
+        ],
         plan() {
-            const subject = target.value.trim(), data = encode(body.value), headers = readHeaderLines(lines.value), kind = mode.value;
+            const subject = target.value.trim(),
+                data = encode(body.value),
+                headers = readHeaderLines(lines.value),
+                kind = mode.value;
             checkSubject(subject);
-            const name = kind === 'request' ? 'request' : 'pub', options = { jetstream: kind === 'stream', header: headers.map((pair) => pair.join(':')) };
+            const name = kind === 'request' ? 'request' : 'pub',
+                options = { jetstream: kind === 'stream', header: headers.map((pair) => pair.join(':')) };
             return {
-                command: fitsOperand(data) ? js.command(name, [subject, body.value], options) : js.command(name, [subject], options, data),
+                command: fitsOperand(data)
+                    ? js.command(name, [subject, body.value], options)
+                    : js.command(name, [subject], options, data),
                 async run() {
                     answer.replaceChildren();
                     if (kind === 'publish')
                         return nc.publish({ subject, headers, data }).then(() => `Published to ${subject}`);
                     if (kind === 'stream') {
                         const ack = await js.request(subject, data, { headers }).catch((error) => {
-                            throw error instanceof NoRespondersError ? new Error(`No stream stores ${subject}.`) : error;
+                            throw error instanceof NoRespondersError
+                                ? new Error(`No stream stores ${subject}.`)
+                                : error;
                         });
                         if (ack.seq === undefined)
                             throw new Error(`A subscriber of ${subject} has replied, and not a stream.`);
                         return `Stored in ${ack.stream} as message ${ack.seq}${ack.duplicate ? ' (a duplicate)' : ''}`;
                     }
-                    const began = performance.now(), reply = await nc.request(subject, data, { headers });
-                    answer.append(h('div', 'stack reply', h('b', '', `Reply after ${count(performance.now() - began)} ms`), messageBody(reply)));
+                    const began = performance.now(),
+                        reply = await nc.request(subject, data, { headers });
+                    answer.append(
+                        h(
+                            'div',
+                            'stack reply',
+                            h('b', '', `Reply after ${count(performance.now() - began)} ms`),
+                            messageBody(reply),
+                        ),
+                    );
                     return 'A reply has arrived';
                 },
             };
@@ -73,39 +102,76 @@ export function publishAction({ nc, js }, start) {
  * @type {(context: Context, subject: string, signal: AbortSignal, box: HTMLElement) => void}
  */
 function watch({ nc }, subject, signal, box) {
-    const list = new MessageList((/** @type {Received} */ m) => messageLine(`${m.seq}`, m.time, m.subject, m.data), messageBody);
+    const list = new MessageList(
+        (/** @type {Received} */ m) => messageLine(`${m.seq}`, m.time, m.subject, m.data),
+        messageBody,
+    );
     /** @type {Received[]} */
     let messages = [];
-    let received = 0, skipped = 0, absentMs = 0, interrupted = false;
+    let received = 0,
+        skipped = 0,
+        absentMs = 0,
+        interrupted = false;
     let tick = { messages: 0, bytes: 0, stopped: 0, paused: false };
     /** @type {Error | undefined} */
     let failure;
 
-    const subscribe = () => nc.subscribe({
-        subject,
-        onError: (error) => (failure = error),
-        onMessage(size, read) {
-            received++;
-            tick.bytes += size;
-            if (++tick.messages <= KEPT_PER_TICK && !tick.paused)
-                messages.unshift({ ...read(), seq: BigInt(received), time: new Date().toISOString() });
-            else
-                skipped++;
-            if (tick.messages >= RECEIVED_PER_TICK || tick.bytes >= BYTES_PER_TICK) {
-                tick.stopped = performance.now();
-                unsubscribe();
-            }
-        },
-    });
+    const subscribe = () =>
+        nc.subscribe({
+            subject,
+            onError: (error) => (failure = error),
+            onMessage(size, read) {
+                received++;
+                tick.bytes += size;
+                if (++tick.messages <= KEPT_PER_TICK && !tick.paused)
+                    messages.unshift({ ...read(), seq: BigInt(received), time: new Date().toISOString() });
+                else skipped++;
+                if (tick.messages >= RECEIVED_PER_TICK || tick.bytes >= BYTES_PER_TICK) {
+                    tick.stopped = performance.now();
+                    unsubscribe();
+                }
+            },
+        });
     let unsubscribe = subscribe();
 
-    const draw = () => show(box, failure ? explain(failure) : [
-        h('div', 'live soft', signal.aborted ? badge('stopped', 'note') : list.isOpen ? badge('paused', 'note') : badge('live', 'good'),
-            `${plural(received, 'message')} received.${list.isOpen && !signal.aborted ? ' Close the open message to go on.' : ''}`,
-            skipped > 0 && badge(`skipped ${exact(skipped)} of them`, 'warning', 'They arrived too fast, or while a message was open.'),
-            absentMs > 0 && badge(`too fast: not listening for ${count(absentMs / 1000)} s in all`, 'warning', 'Use a narrower subject, or a stream.'),
-            interrupted && badge('missed what was sent during a reconnect', 'warning')),
-        messages.length > 0 ? list.draw(messages) : empty('Waiting for messages', ['What is published to ', h('code', '', subject), ' from now on will appear here.'])]);
+    const draw = () =>
+        show(
+            box,
+            failure
+                ? explain(failure)
+                : [
+                      h(
+                          'div',
+                          'live soft',
+                          signal.aborted
+                              ? badge('stopped', 'note')
+                              : list.isOpen
+                                ? badge('paused', 'note')
+                                : badge('live', 'good'),
+                          `${plural(received, 'message')} received.${list.isOpen && !signal.aborted ? ' Close the open message to go on.' : ''}`,
+                          skipped > 0 &&
+                              badge(
+                                  `skipped ${exact(skipped)} of them`,
+                                  'warning',
+                                  'They arrived too fast, or while a message was open.',
+                              ),
+                          absentMs > 0 &&
+                              badge(
+                                  `too fast: not listening for ${count(absentMs / 1000)} s in all`,
+                                  'warning',
+                                  'Use a narrower subject, or a stream.',
+                              ),
+                          interrupted && badge('missed what was sent during a reconnect', 'warning'),
+                      ),
+                      messages.length > 0
+                          ? list.draw(messages)
+                          : empty('Waiting for messages', [
+                                'What is published to ',
+                                h('code', '', subject),
+                                ' from now on will appear here.',
+                            ]),
+                  ],
+        );
 
     const timer = setInterval(() => {
         if (tick.stopped > 0) {
@@ -114,7 +180,9 @@ function watch({ nc }, subject, signal, box) {
         }
         tick = { messages: 0, bytes: 0, stopped: 0, paused: list.isOpen };
         let bytes = 0;
-        messages = messages.slice(0, SHOWN_MAX).filter(({ data }) => (bytes += data.length) - data.length < SHOWN_BYTES);
+        messages = messages
+            .slice(0, SHOWN_MAX)
+            .filter(({ data }) => (bytes += data.length) - data.length < SHOWN_BYTES);
         draw();
     }, TICK_MS);
     nc.addEventListener('change', () => (interrupted ||= !nc.online), { signal });
@@ -128,7 +196,9 @@ function watch({ nc }, subject, signal, box) {
 
 /** @param {Context} context */
 function subscriber(context) {
-    const subject = input('subject', context.params.subject, 'orders.>'), box = h('div', 'stack'), command = h('div', 'stack');
+    const subject = input('subject', context.params.subject, 'orders.>'),
+        box = h('div', 'stack'),
+        command = h('div', 'stack');
     let running = new AbortController();
     const stop = button('Stop', () => {
         running.abort();
@@ -153,12 +223,40 @@ function subscriber(context) {
         start();
     };
     stop.disabled = true;
-    show(box, empty('Not subscribed', ['Enter a subject to see its messages as they are published. ', h('code', '', '*'), ' stands for one word, and ', h('code', '', '>'), ' for all that follow.']));
-    if (context.params.subject)
-        start();
-    return keep(card(head('Subscribe'), h('form', { class: 'filters', onsubmit }, h('label', '', h('span', '', 'Subject'), subject), h('button', 'primary', 'Subscribe'), stop), box, command));
+    show(
+        box,
+        empty('Not subscribed', [
+            'Enter a subject to see its messages as they are published. ',
+            h('code', '', '*'),
+            ' stands for one word, and ',
+            h('code', '', '>'),
+            ' for all that follow.',
+        ]),
+    );
+    if (context.params.subject) start();
+    return keep(
+        card(
+            head('Subscribe'),
+            h(
+                'form',
+                { class: 'filters', onsubmit },
+                h('label', '', h('span', '', 'Subject'), subject),
+                h('button', 'primary', 'Subscribe'),
+                stop,
+            ),
+            box,
+            command,
+        ),
+    );
 }
 
 /** @type {View} */
-export const publishView = (context) => [heading([], 'Publish & subscribe', undefined),
-    h('div', 'columns uneven', card(head('Send a message'), actionForm(publishAction(context, {}))), subscriber(context))];
+export const publishView = (context) => [
+    heading([], 'Publish & subscribe', undefined),
+    h(
+        'div',
+        'columns uneven',
+        card(head('Send a message'), actionForm(publishAction(context, {}))),
+        subscriber(context),
+    ),
+];

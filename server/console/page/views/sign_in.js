@@ -18,22 +18,40 @@ const secret = (name, autocomplete) => h('input', { name, type: 'password', auto
 /** @returns {Map<string, { body: Child, login(): Promise<Login> }>} */
 function methods() {
     const user = h('input', { name: 'user', autocomplete: 'username', autocapitalize: 'off', required: true });
-    const password = secret('password', 'current-password'), token = secret('token', 'off');
+    const password = secret('password', 'current-password'),
+        token = secret('token', 'off');
     const file = h('input', { name: 'credentials', type: 'file', required: true });
     return new Map([
-        ['Password', { body: [field('User', user), field('Password', password)], login: async () => passwordLogin(user.value, password.value) }],
+        [
+            'Password',
+            {
+                body: [field('User', user), field('Password', password)],
+                login: async () => passwordLogin(user.value, password.value),
+            },
+        ],
         ['Token', { body: field('Token', token), login: async () => tokenLogin(token.value.trim(), 'token') }],
-        ['Credentials file', {
-            body: field('Credentials file', file, 'A .creds file or an nkey seed. The seed stays in this browser.'),
-            login: async () => fileLogin(await file.files?.[0].slice(0, FILE_MAX).text() ?? ''),
-        }]]);
+        [
+            'Credentials file',
+            {
+                body: field('Credentials file', file, 'A .creds file or an nkey seed. The seed stays in this browser.'),
+                login: async () => fileLogin((await file.files?.[0].slice(0, FILE_MAX).text()) ?? ''),
+            },
+        ],
+    ]);
 }
 
 /** @param {unknown} error */
 function problemOf(error) {
-    if (!(error instanceof LoginError))
-        return explain(error);
-    return error.message !== '' && notice('error', /^Authorization Violation$/i.test(error.message) ? 'The server has refused these credentials.' : error.message);
+    if (!(error instanceof LoginError)) return explain(error);
+    return (
+        error.message !== '' &&
+        notice(
+            'error',
+            /^Authorization Violation$/i.test(error.message)
+                ? 'The server has refused these credentials.'
+                : error.message,
+        )
+    );
 }
 
 /**
@@ -43,10 +61,24 @@ function problemOf(error) {
  * @returns {Promise<Session>}
  */
 export async function signIn(main, { first, refusal }) {
-    const domain = input('domain', sessionStorage.getItem('domain') ?? ''), inbox = input('inbox', sessionStorage.getItem('inbox') ?? '', '_INBOX');
-    const more = h('details', { open: domain.value !== '' || inbox.value !== '' }, h('summary', '', 'Domain and inbox prefix'),
-        h('div', 'stack', field('JetStream domain', domain), field('Inbox prefix', inbox, 'For a user who may not subscribe to _INBOX.>')));
-    const problem = h('div', 'stack', refusal && notice('warning', `The server has ended your session: ${refusal.message}`));
+    const domain = input('domain', sessionStorage.getItem('domain') ?? ''),
+        inbox = input('inbox', sessionStorage.getItem('inbox') ?? '', '_INBOX');
+    const more = h(
+        'details',
+        { open: domain.value !== '' || inbox.value !== '' },
+        h('summary', '', 'Domain and inbox prefix'),
+        h(
+            'div',
+            'stack',
+            field('JetStream domain', domain),
+            field('Inbox prefix', inbox, 'For a user who may not subscribe to _INBOX.>'),
+        ),
+    );
+    const problem = h(
+        'div',
+        'stack',
+        refusal && notice('warning', `The server has ended your session: ${refusal.message}`),
+    );
     /** @type {Partial<ServerInfo>} as of the last attempt */
     let server = { auth_required: true };
 
@@ -59,34 +91,55 @@ export async function signIn(main, { first, refusal }) {
     /** @param {() => Promise<Login | undefined>} getLogin */
     const attempt = async (getLogin) => {
         try {
-            const login = await getLogin(), options = { domain: domain.value.trim(), inbox: inbox.value.trim() };
-            const nc = new Connection(login, options.inbox || '_INBOX'), js = new JetStream(nc, options);
+            const login = await getLogin(),
+                options = { domain: domain.value.trim(), inbox: inbox.value.trim() };
+            const nc = new Connection(login, options.inbox || '_INBOX'),
+                js = new JetStream(nc, options);
             await nc.open().finally(() => (server = nc.info));
             remember();
             return { nc, js, user: login?.name, domain: options.domain };
         } catch (error) {
-            show(problem, error instanceof LoginError && error.message === '' && !first ? notice('error', 'This server needs a login.') : problemOf(error));
+            show(
+                problem,
+                error instanceof LoginError && error.message === '' && !first
+                    ? notice('error', 'This server needs a login.')
+                    : problemOf(error),
+            );
             more.open ||= error instanceof LoginError && error.message.includes('inbox prefix');
             return undefined;
         }
     };
-    const automatic = first ? await attempt(async () => (hasReturned() ? finishSignIn(issuers) : undefined)) : undefined;
-    if (automatic !== undefined)
-        return automatic;
+    const automatic = first
+        ? await attempt(async () => (hasReturned() ? finishSignIn(issuers) : undefined))
+        : undefined;
+    if (automatic !== undefined) return automatic;
     first = false;
 
     const { promise, resolve } = Promise.withResolvers();
-    const ways = methods(), switcher = h('div', { class: 'switch', role: 'group', 'aria-label': 'Method' }), body = h('div', 'stack');
+    const ways = methods(),
+        switcher = h('div', { class: 'switch', role: 'group', 'aria-label': 'Method' }),
+        body = h('div', 'stack');
     const submit = h('button', issuers.length > 0 ? '' : 'primary', 'Sign in');
-    const elsewhere = issuers.map((issuer) => button(`Sign in at ${issuer.issuer.replace(/^https?:\/\/|\/$/g, '')}`, () => {
-        remember();
-        beginSignIn(issuer).catch((error) => show(problem, explain(error)));
-    }, 'primary'));
+    const elsewhere = issuers.map((issuer) =>
+        button(
+            `Sign in at ${issuer.issuer.replace(/^https?:\/\/|\/$/g, '')}`,
+            () => {
+                remember();
+                beginSignIn(issuer).catch((error) => show(problem, explain(error)));
+            },
+            'primary',
+        ),
+    );
     let chosen = 'Password';
     /** @param {string} name */
     const choose = (name) => {
         chosen = name;
-        show(switcher, [...ways.keys()].map((way) => h('button', { type: 'button', 'aria-pressed': `${way === name}`, onclick: () => choose(way) }, way)));
+        show(
+            switcher,
+            [...ways.keys()].map((way) =>
+                h('button', { type: 'button', 'aria-pressed': `${way === name}`, onclick: () => choose(way) }, way),
+            ),
+        );
         body.replaceChildren(h('div', 'stack', ways.get(name)?.body));
         body.querySelector('input')?.focus();
     };
@@ -95,19 +148,35 @@ export async function signIn(main, { first, refusal }) {
         submit.disabled = true;
         const session = await attempt(getLogin);
         submit.disabled = false;
-        if (session !== undefined)
-            resolve(session);
+        if (session !== undefined) resolve(session);
     };
     const onsubmit = (/** @type {Event} */ event) => {
         event.preventDefault();
         enter(async () => ways.get(chosen)?.login());
     };
     document.title = 'Sign in · midge console';
-    main.replaceChildren(h('form', { class: 'card stack sign-in', onsubmit },
-        h('h1', '', 'Sign in'), h('p', 'soft', 'Use the credentials of a NATS user. The console can do what that user may do, and forgets them when you close or reload the page.'),
-        elsewhere, issuers.length > 0 && h('div', 'soft or', 'or'), switcher, body, more, problem, submit,
-        server.auth_required ? server.tls_verify && button('Use my client certificate', () => enter(async () => certificateLogin))
-            : button('Go on without a login', () => enter(async () => undefined))));
+    main.replaceChildren(
+        h(
+            'form',
+            { class: 'card stack sign-in', onsubmit },
+            h('h1', '', 'Sign in'),
+            h(
+                'p',
+                'soft',
+                'Use the credentials of a NATS user. The console can do what that user may do, and forgets them when you close or reload the page.',
+            ),
+            elsewhere,
+            issuers.length > 0 && h('div', 'soft or', 'or'),
+            switcher,
+            body,
+            more,
+            problem,
+            submit,
+            server.auth_required
+                ? server.tls_verify && button('Use my client certificate', () => enter(async () => certificateLogin))
+                : button('Go on without a login', () => enter(async () => undefined)),
+        ),
+    );
     choose(chosen);
     elsewhere.at(0)?.focus();
     return promise;

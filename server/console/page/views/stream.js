@@ -11,7 +11,25 @@ import { h } from '../ui/dom.js';
 import { payload } from '../ui/message.js';
 import { panel } from '../ui/panel.js';
 import { describe } from '../ui/settings.js';
-import { badge, button, card, empty, facts, filterForm, head, heading, name, offsetOf, PAGE, pager, replicas, table, tabs, tiles, when } from '../ui/widgets.js';
+import {
+    badge,
+    button,
+    card,
+    empty,
+    facts,
+    filterForm,
+    head,
+    heading,
+    name,
+    offsetOf,
+    PAGE,
+    pager,
+    replicas,
+    table,
+    tabs,
+    tiles,
+    when,
+} from '../ui/widgets.js';
 import { createConsumer } from './consumer_changes.js';
 import { consumerTable } from './consumers.js';
 import { messageBrowser } from './messages.js';
@@ -23,34 +41,80 @@ const SUBJECTS_LISTED_MAX = 10000;
 
 /** @type {(context: Context, info: StreamInfo) => void} */
 function publishTo(context, { config }) {
-    const subject = (config.subjects?.[0] ?? '').split('.').map((/** @type {string} */ word) => (word === '*' || word === '>' ? 'test' : word)).join('.');
+    const subject = (config.subjects?.[0] ?? '')
+        .split('.')
+        .map((/** @type {string} */ word) => (word === '*' || word === '>' ? 'test' : word))
+        .join('.');
     ask(`Publish to ${config.name}`, publishAction(context, { subject, mode: 'stream' }));
 }
 
 /** @type {(context: Context, stream: string) => Child} */
 function summary(context, stream) {
     const meter = rateMeter();
-    return panel(context, () => context.js.streamInfo(stream), (info) => {
-        const { config, state } = info, rate = meter(state.last_seq);
-        return [
-            heading([link('Streams', 'streams')], stream,
-                [badge(RETENTIONS[config.retention] ?? config.retention, 'note'), config.sealed === true && badge('sealed', 'warning'), replicas(info.cluster)],
-                config.subjects && button('Publish', () => publishTo(context, info), 'primary'), button('Edit', () => editStream(context, info)),
-                button('Purge', () => purgeStream(context, stream), 'danger'),
-                button('Delete', () => deleteStream(context, { stream, name: stream, noun: 'stream', command: 'stream rm', list: 'streams' }), 'danger')),
-            h('p', 'soft', h('code', 'plain', subjectsOf(info)), config.description && ` · ${config.description}`),
-            tiles([['Messages', exact(state.messages)], ['Size', size(state.bytes)], ['Rate', rate === undefined ? '–' : `${count(rate)}/s`],
-                ['Last message', when(state.last_ts) ?? '–'], ['Subjects', exact(state.num_subjects ?? 0)], ['Consumers', exact(state.consumer_count)]])];
-    });
+    return panel(
+        context,
+        () => context.js.streamInfo(stream),
+        (info) => {
+            const { config, state } = info,
+                rate = meter(state.last_seq);
+            return [
+                heading(
+                    [link('Streams', 'streams')],
+                    stream,
+                    [
+                        badge(RETENTIONS[config.retention] ?? config.retention, 'note'),
+                        config.sealed === true && badge('sealed', 'warning'),
+                        replicas(info.cluster),
+                    ],
+                    config.subjects && button('Publish', () => publishTo(context, info), 'primary'),
+                    button('Edit', () => editStream(context, info)),
+                    button('Purge', () => purgeStream(context, stream), 'danger'),
+                    button(
+                        'Delete',
+                        () =>
+                            deleteStream(context, {
+                                stream,
+                                name: stream,
+                                noun: 'stream',
+                                command: 'stream rm',
+                                list: 'streams',
+                            }),
+                        'danger',
+                    ),
+                ),
+                h('p', 'soft', h('code', 'plain', subjectsOf(info)), config.description && ` · ${config.description}`),
+                tiles([
+                    ['Messages', exact(state.messages)],
+                    ['Size', size(state.bytes)],
+                    ['Rate', rate === undefined ? '–' : `${count(rate)}/s`],
+                    ['Last message', when(state.last_ts) ?? '–'],
+                    ['Subjects', exact(state.num_subjects ?? 0)],
+                    ['Consumers', exact(state.consumer_count)],
+                ]),
+            ];
+        },
+    );
 }
 
 /** @type {(context: Context, stream: string) => Child} */
 function consumersTab(context, stream) {
-    const offset = offsetOf(context.params), create = () => createConsumer(context, stream);
-    return card(head('Consumers', button('New consumer', create)),
-        panel(context, () => context.js.call(`CONSUMER.LIST.${stream}`, { offset }), ({ consumers, total }) => (total === 0
-            ? empty('No consumers yet', 'A consumer hands the messages of this stream to workers, and remembers which they have acknowledged.', button('Create the first consumer', create, 'primary'))
-            : [consumerTable(consumers.slice(0, PAGE)), pager(offset, total)])));
+    const offset = offsetOf(context.params),
+        create = () => createConsumer(context, stream);
+    return card(
+        head('Consumers', button('New consumer', create)),
+        panel(
+            context,
+            () => context.js.call(`CONSUMER.LIST.${stream}`, { offset }),
+            ({ consumers, total }) =>
+                total === 0
+                    ? empty(
+                          'No consumers yet',
+                          'A consumer hands the messages of this stream to workers, and remembers which they have acknowledged.',
+                          button('Create the first consumer', create, 'primary'),
+                      )
+                    : [consumerTable(consumers.slice(0, PAGE)), pager(offset, total)],
+        ),
+    );
 }
 
 /** @type {(context: Context, stream: string) => Child} */
@@ -58,19 +122,42 @@ function subjectsTab(context, stream) {
     const { js, params } = context;
     const load = async () => {
         const { num_subjects: all = 0 } = (await js.streamInfo(stream)).state;
-        if (all > SUBJECTS_LISTED_MAX && !params.subject)
-            return { all };
+        if (all > SUBJECTS_LISTED_MAX && !params.subject) return { all };
         checkSubject(params.subject || '>', { wildcards: true });
-        const { subjects = {} } = (await js.streamInfo(stream, { subjects_filter: params.subject || '>' }, 30000)).state;
+        const { subjects = {} } = (await js.streamInfo(stream, { subjects_filter: params.subject || '>' }, 30000))
+            .state;
         return { all, rows: Object.entries(subjects).sort((a, b) => b[1] - a[1]) };
     };
-    return card(filterForm(params, [['subject', 'Subject', 'orders.*']], 'Apply', { offset: undefined }), panel(context, load, ({ all, rows }) => {
-        if (rows === undefined)
-            return empty(`${exact(all)} subjects`, 'Enter a subject with wildcards to count the messages of some of them.');
-        return rows.length === 0 ? empty('No subjects', 'The stream has no message on such a subject.') : [
-            table([['Subject', ([subject]) => name(link(subject, 'stream', { stream, subject }), subject)], ['Messages', ([, n]) => exact(n), 'n']],
-                rows.slice(offsetOf(params), offsetOf(params) + PAGE)), pager(offsetOf(params), rows.length)];
-    }, { every: 30000 }));
+    return card(
+        filterForm(params, [['subject', 'Subject', 'orders.*']], 'Apply', { offset: undefined }),
+        panel(
+            context,
+            load,
+            ({ all, rows }) => {
+                if (rows === undefined)
+                    return empty(
+                        `${exact(all)} subjects`,
+                        'Enter a subject with wildcards to count the messages of some of them.',
+                    );
+                return rows.length === 0
+                    ? empty('No subjects', 'The stream has no message on such a subject.')
+                    : [
+                          table(
+                              [
+                                  [
+                                      'Subject',
+                                      ([subject]) => name(link(subject, 'stream', { stream, subject }), subject),
+                                  ],
+                                  ['Messages', ([, n]) => exact(n), 'n'],
+                              ],
+                              rows.slice(offsetOf(params), offsetOf(params) + PAGE),
+                          ),
+                          pager(offsetOf(params), rows.length),
+                      ];
+            },
+            { every: 30000 },
+        ),
+    );
 }
 
 /** Returns a function that shows a configuration, and keeps its element while the configuration stays the same. */
@@ -79,7 +166,10 @@ export function configCard() {
     let last;
     return (/** @type {Config} */ config, /** @type {[string, Child][]} */ summarized) => {
         if (last?.text !== stringify(config))
-            last = { text: stringify(config), element: payload(encode(stringify(config, 2)), `${config.name}.json`, { title: 'All settings' }) };
+            last = {
+                text: stringify(config),
+                element: payload(encode(stringify(config, 2)), `${config.name}.json`, { title: 'All settings' }),
+            };
         return card(head('Settings'), h('div', 'columns', facts(summarized), last.element));
     };
 }
@@ -87,19 +177,37 @@ export function configCard() {
 /** @type {(context: Context, stream: string) => Child} */
 function settingsTab(context, stream) {
     const draw = configCard();
-    return panel(context, () => context.js.streamInfo(stream), ({ config, state, created }) => draw(config,
-        [...describe(STREAM_SETTINGS, config), ['First sequence', `${state.first_seq}`], ['Last sequence', `${state.last_seq}`], ['Created', localTime(created)]]));
+    return panel(
+        context,
+        () => context.js.streamInfo(stream),
+        ({ config, state, created }) =>
+            draw(config, [
+                ...describe(STREAM_SETTINGS, config),
+                ['First sequence', `${state.first_seq}`],
+                ['Last sequence', `${state.last_seq}`],
+                ['Created', localTime(created)],
+            ]),
+    );
 }
 
 /** @type {Map<string, [label: string, draw: (context: Context, stream: string) => Child]>} */
 const TABS = new Map([
-    ['', ['Messages', (context, stream) => messageBrowser(context, stream)]], ['consumers', ['Consumers', consumersTab]],
-    ['subjects', ['Subjects', subjectsTab]], ['settings', ['Settings', settingsTab]]]);
+    ['', ['Messages', (context, stream) => messageBrowser(context, stream)]],
+    ['consumers', ['Consumers', consumersTab]],
+    ['subjects', ['Subjects', subjectsTab]],
+    ['settings', ['Settings', settingsTab]],
+]);
 
 /** @type {View} */
 export function streamView(context) {
-    const stream = token(context.params.stream), current = TABS.has(context.params.tab ?? '') ? context.params.tab ?? '' : '';
-    return [summary(context, stream),
-        tabs('Parts of the stream', [...TABS].map(([tab, [label]]) => [label, address('stream', { stream, tab }), tab === current])),
-        TABS.get(current)?.[1](context, stream)];
+    const stream = token(context.params.stream),
+        current = TABS.has(context.params.tab ?? '') ? (context.params.tab ?? '') : '';
+    return [
+        summary(context, stream),
+        tabs(
+            'Parts of the stream',
+            [...TABS].map(([tab, [label]]) => [label, address('stream', { stream, tab }), tab === current]),
+        ),
+        TABS.get(current)?.[1](context, stream),
+    ];
 }

@@ -15,20 +15,71 @@ export const RETENTIONS = { limits: 'Limits', workqueue: 'Work queue', interest:
 
 /** @type {Setting[]} */
 export const STORAGE_SETTINGS = [
-    { label: 'Storage', key: 'storage', option: 'storage', kind: choice({ file: 'File', memory: 'Memory' }), fixed: true },
-    { label: 'Replicas', key: 'num_replicas', option: 'replicas', kind: { ...KINDS.count, none: undefined }, example: '1' },
+    {
+        label: 'Storage',
+        key: 'storage',
+        option: 'storage',
+        kind: choice({ file: 'File', memory: 'Memory' }),
+        fixed: true,
+    },
+    {
+        label: 'Replicas',
+        key: 'num_replicas',
+        option: 'replicas',
+        kind: { ...KINDS.count, none: undefined },
+        example: '1',
+    },
     { label: 'Description', key: 'description', option: 'description', kind: KINDS.text },
 ];
 
 /** @type {Setting[]} */
 export const STREAM_SETTINGS = [
-    { label: 'Subjects', key: 'subjects', option: 'subjects', kind: KINDS.list, example: 'orders.>', hint: 'With commas between them' },
-    { label: 'Retention', key: 'retention', option: 'retention', kind: choice(RETENTIONS), hint: 'What removes a message' },
-    { label: 'Maximum age', key: 'max_age', option: 'max-age', kind: KINDS.duration, example: 'unlimited', hint: 'Such as 90s, 12h or 7d' },
-    { label: 'Maximum size', key: 'max_bytes', option: 'max-bytes', kind: KINDS.size, example: 'unlimited', hint: 'Such as 500MB or 10GB' },
+    {
+        label: 'Subjects',
+        key: 'subjects',
+        option: 'subjects',
+        kind: KINDS.list,
+        example: 'orders.>',
+        hint: 'With commas between them',
+    },
+    {
+        label: 'Retention',
+        key: 'retention',
+        option: 'retention',
+        kind: choice(RETENTIONS),
+        hint: 'What removes a message',
+    },
+    {
+        label: 'Maximum age',
+        key: 'max_age',
+        option: 'max-age',
+        kind: KINDS.duration,
+        example: 'unlimited',
+        hint: 'Such as 90s, 12h or 7d',
+    },
+    {
+        label: 'Maximum size',
+        key: 'max_bytes',
+        option: 'max-bytes',
+        kind: KINDS.size,
+        example: 'unlimited',
+        hint: 'Such as 500MB or 10GB',
+    },
     { label: 'Maximum messages', key: 'max_msgs', option: 'max-msgs', kind: KINDS.count, example: 'unlimited' },
-    { label: 'At a limit', key: 'discard', option: 'discard', kind: choice({ old: 'Remove the oldest', new: 'Refuse new messages' }) },
-    { label: 'Duplicate window', key: 'duplicate_window', option: 'dupe-window', kind: KINDS.duration, example: '2m', hint: 'How long IDs are remembered' },
+    {
+        label: 'At a limit',
+        key: 'discard',
+        option: 'discard',
+        kind: choice({ old: 'Remove the oldest', new: 'Refuse new messages' }),
+    },
+    {
+        label: 'Duplicate window',
+        key: 'duplicate_window',
+        option: 'dupe-window',
+        kind: KINDS.duration,
+        example: '2m',
+        hint: 'How long IDs are remembered',
+    },
     ...STORAGE_SETTINGS,
 ];
 
@@ -48,7 +99,9 @@ function judge(js, info) {
             async confirmed() {
                 await loadOrigins(js, info, config, origins);
                 if (streamRisks(info, config, origins).length > seen.length)
-                    throw new Error('Nothing was changed yet, because of what the origins hold. Read the warning, and confirm it.');
+                    throw new Error(
+                        'Nothing was changed yet, because of what the origins hold. Read the warning, and confirm it.',
+                    );
             },
         };
     };
@@ -57,12 +110,18 @@ function judge(js, info) {
 /** @param {Context} context */
 export function createStream({ js }) {
     const name = input('name', '', 'ORDERS');
-    const editor = settingsEditor(STREAM_SETTINGS, { retention: 'limits', discard: 'old', storage: 'file' }, { first: field('Name', name) });
+    const editor = settingsEditor(
+        STREAM_SETTINGS,
+        { retention: 'limits', discard: 'old', storage: 'file' },
+        { first: field('Name', name) },
+    );
     const risksOf = judge(js);
     ask('New stream', {
-        verb: 'Create', body: editor.element,
+        verb: 'Create',
+        body: editor.element,
         plan() {
-            const stream = token(name.value.trim()), { config, options, input: json } = editor.read({ name: stream });
+            const stream = token(name.value.trim()),
+                { config, options, input: json } = editor.read({ name: stream });
             const { destroys, confirmed } = risksOf(config);
             return {
                 destroys,
@@ -80,18 +139,26 @@ export function createStream({ js }) {
 
 /** @type {(context: Context, info: StreamInfo) => void} */
 export function editStream({ js }, info) {
-    const before = info.config, stream = before.name, editor = settingsEditor(STREAM_SETTINGS, before, { existing: true });
+    const before = info.config,
+        stream = before.name,
+        editor = settingsEditor(STREAM_SETTINGS, before, { existing: true });
     const risksOf = judge(js, info);
     ask(`Edit ${stream}`, {
-        verb: 'Save', body: editor.element,
+        verb: 'Save',
+        body: editor.element,
         plan() {
             const { config, changes, options, input: json } = editor.read({ name: stream });
-            if (changes.length === 0)
-                throw new Error('Nothing has changed.');
+            if (changes.length === 0) throw new Error('Nothing has changed.');
             // The server refuses a duplicate window above the maximum age. The command lowers it in the same way.
-            if (json === undefined && !('dupe-window' in options) && config.max_age > 0 && config.duplicate_window > config.max_age)
+            if (
+                json === undefined &&
+                !('dupe-window' in options) &&
+                config.max_age > 0 &&
+                config.duplicate_window > config.max_age
+            )
                 config.duplicate_window = config.max_age;
-            const { destroys, confirmed } = risksOf(config), pinned = withSafeguards(before, config);
+            const { destroys, confirmed } = risksOf(config),
+                pinned = withSafeguards(before, config);
             return {
                 preview: editor.preview(differences(before, pinned)),
                 destroys,
@@ -110,17 +177,23 @@ export function editStream({ js }, info) {
 
 /** @type {(context: Context, stream: string) => void} */
 export function purgeStream({ js }, stream) {
-    const subject = input('subject', '', 'all subjects'), newest = input('keep', '', 'none');
+    const subject = input('subject', '', 'all subjects'),
+        newest = input('keep', '', 'none');
     ask(`Purge ${stream}`, {
-        verb: 'Purge', body: fields(field('Only this subject', subject), field('Keep the newest', newest)),
+        verb: 'Purge',
+        body: fields(field('Only this subject', subject), field('Keep the newest', newest)),
         plan() {
-            const filter = subject.value.trim() || undefined, keep = newest.value.trim() ? readInteger(newest.value.trim()) : undefined;
-            if (filter !== undefined)
-                checkSubject(filter, { wildcards: true });
+            const filter = subject.value.trim() || undefined,
+                keep = newest.value.trim() ? readInteger(newest.value.trim()) : undefined;
+            if (filter !== undefined) checkSubject(filter, { wildcards: true });
             return {
-                destroys: { name: stream, warning: `This deletes all messages${filter ? ` on ${filter}` : ''}${keep ? ` but the newest ${keep}` : ''} for good.` },
+                destroys: {
+                    name: stream,
+                    warning: `This deletes all messages${filter ? ` on ${filter}` : ''}${keep ? ` but the newest ${keep}` : ''} for good.`,
+                },
                 command: js.command('stream purge', [stream], { subject: filter, keep, force: true }),
-                run: async () => `Purged ${plural((await js.call(`STREAM.PURGE.${stream}`, { filter, keep }, 30000)).purged, 'message')}`,
+                run: async () =>
+                    `Purged ${plural((await js.call(`STREAM.PURGE.${stream}`, { filter, keep }, 30000)).purged, 'message')}`,
             };
         },
     });
@@ -150,20 +223,47 @@ export function deleteStream({ js }, { stream, name, noun, command, list }) {
  */
 export function createBucket({ js }, { noun, command, page, settings, configOf }) {
     const name = input('name');
-    const editor = settingsEditor([...settings,
-        { label: 'Time to live', key: 'max_age', option: 'ttl', kind: KINDS.duration, example: 'unlimited', hint: 'Such as 90s, 12h or 7d' },
-        { label: 'Maximum size', key: 'max_bytes', option: 'max-bucket-size', kind: KINDS.size, example: 'unlimited', hint: 'Such as 500MB or 10GB' },
-        ...STORAGE_SETTINGS], { storage: 'file' }, { json: false, first: field('Name', name) });
+    const editor = settingsEditor(
+        [
+            ...settings,
+            {
+                label: 'Time to live',
+                key: 'max_age',
+                option: 'ttl',
+                kind: KINDS.duration,
+                example: 'unlimited',
+                hint: 'Such as 90s, 12h or 7d',
+            },
+            {
+                label: 'Maximum size',
+                key: 'max_bytes',
+                option: 'max-bucket-size',
+                kind: KINDS.size,
+                example: 'unlimited',
+                hint: 'Such as 500MB or 10GB',
+            },
+            ...STORAGE_SETTINGS,
+        ],
+        { storage: 'file' },
+        { json: false, first: field('Name', name) },
+    );
     ask(`New ${noun}`, {
-        verb: 'Create', body: editor.element,
+        verb: 'Create',
+        body: editor.element,
         plan() {
-            const bucket = name.value.trim(), { config, options } = editor.read({});
-            if (!/^[\w-]+$/.test(bucket))
-                throw new Error('The name consists of letters, digits, - and _.');
+            const bucket = name.value.trim(),
+                { config, options } = editor.read({});
+            if (!/^[\w-]+$/.test(bucket)) throw new Error('The name consists of letters, digits, - and _.');
             return {
                 command: js.command(command, [bucket], options),
                 async run() {
-                    const all = { discard: 'new', allow_rollup_hdrs: true, allow_direct: true, ...configOf(bucket), ...config };
+                    const all = {
+                        discard: 'new',
+                        allow_rollup_hdrs: true,
+                        allow_direct: true,
+                        ...configOf(bucket),
+                        ...config,
+                    };
                     await js.call(`STREAM.CREATE.${configOf(bucket).name}`, all);
                     go(address(page, { bucket }));
                     return `The ${noun} ${bucket} was created`;
