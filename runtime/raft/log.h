@@ -29,6 +29,7 @@ struct raft_log_ops {
     void (*sync_begin)(struct raft_log *);
     int (*sync_run)(struct raft_log *);
     int (*sync_told)(struct raft_log *, struct raft_log_told *);
+    bool (*sync_more)(struct raft_log *, struct raft_log_told *);
     void (*sync_end)(struct raft_log *);
     void (*close)(struct raft_log *);
 };
@@ -112,6 +113,12 @@ struct raft_log_told {
 static inline int raft_log_sync_told(struct raft_log *l, struct raft_log_told *out)
 {
     return l->ops->sync_told(l, out);
+}
+/* Adds the changes since raft_log_sync_begin to that sync, and replaces *out. The storage must not have begun
+ * it. Returns false, and changes nothing, if the sync has too many writes or on allocation failure. */
+static inline bool raft_log_sync_more(struct raft_log *l, struct raft_log_told *out)
+{
+    return l->ops->sync_more(l, out);
 }
 static inline void raft_log_sync_end(struct raft_log *l)
 {

@@ -414,6 +414,17 @@ static void file_sync_begin(struct raft_log *base)
     }
 }
 
+/* Fills `writes`, which has room for the runs that the storage gets and for one write more. */
+static struct raft_log_told list_writes(struct file_log *l)
+{
+    for (size_t i = 0; i < l->out.count; i++) {
+        const struct log_run *r = &l->out.runs[i];
+        l->writes[i] =
+            (struct storage_write){.file = r->file, .at = r->at, .ptr = r->bytes.ptr, .len = r->bytes.len};
+    }
+    return (struct raft_log_told){l->writes, l->out.count};
+}
+
 static int file_sync_told(struct raft_log *base, struct raft_log_told *out)
 {
     struct file_log *l = CONTAINER_OF(base, struct file_log, base);
@@ -425,13 +436,28 @@ static int file_sync_told(struct raft_log *base, struct raft_log_told *out)
         l->writes = grown;
         l->write_cap = cap;
     }
-    for (size_t i = 0; i < l->out.count; i++) {
-        const struct log_run *r = &l->out.runs[i];
-        l->writes[i] =
-            (struct storage_write){.file = r->file, .at = r->at, .ptr = r->bytes.ptr, .len = r->bytes.len};
-    }
-    *out = (struct raft_log_told){l->writes, l->out.count};
+    *out = list_writes(l);
     return 0;
+}
+
+/* The job still points to the old writes, so those are replaced only when nothing can fail any more. */
+static bool file_sync_more(struct raft_log *base, struct raft_log_told *out)
+{
+    enum { RUNS_MAX = 64 };
+    struct file_log *l = CONTAINER_OF(base, struct file_log, base);
+    size_t count = l->out.count + l->fresh.count;
+    if (count > RUNS_MAX)
+        return false;
+    struct storage_write *writes = count < l->write_cap ? l->writes : malloc(2 * count * sizeof *writes);
+    bool moved = writes != NULL && log_runs_move(&l->out, &l->fresh);
+    if (writes != l->writes)
+        free(moved ? l->writes : writes);
+    if (!moved)
+        return false;
+    l->write_cap = count < l->write_cap ? l->write_cap : 2 * count;
+    l->writes = writes;
+    *out = list_writes(l);
+    return true;
 }
 
 static void file_sync_end(struct raft_log *base)
@@ -506,6 +532,7 @@ int raft_log_open_files(const struct raft_log_files *config, struct raft_log **o
                                             .sync_begin = file_sync_begin,
                                             .sync_run = file_sync_run,
                                             .sync_told = file_sync_told,
+                                            .sync_more = file_sync_more,
                                             .sync_end = file_sync_end,
                                             .close = file_close};
     struct file_log *l = calloc(1, sizeof *l);

@@ -19,18 +19,25 @@ static struct log_run *find(const struct log_runs *r, uint32_t block)
     return NULL;
 }
 
+static bool reserve(struct log_runs *r, size_t more)
+{
+    if (r->count + more <= r->cap)
+        return true;
+    size_t cap = 2 * (r->count + more);
+    struct log_run *grown = realloc(r->runs, cap * sizeof *grown);
+    if (grown == NULL)
+        return false;
+    memset(grown + r->cap, 0, (cap - r->cap) * sizeof *grown);
+    r->runs = grown;
+    r->cap = cap;
+    return true;
+}
+
 /* Behind the others; its buffer may be one that was used before. NULL: out of memory. */
 static struct log_run *push(struct log_runs *r, struct storage_file *file, uint32_t block, uint64_t at)
 {
-    if (r->count == r->cap) {
-        size_t cap = r->cap == 0 ? 2 : 2 * r->cap;
-        struct log_run *grown = realloc(r->runs, cap * sizeof *grown);
-        if (grown == NULL)
-            return NULL;
-        memset(grown + r->cap, 0, (cap - r->cap) * sizeof *grown);
-        r->runs = grown;
-        r->cap = cap;
-    }
+    if (!reserve(r, 1))
+        return NULL;
     struct log_run *run = &r->runs[r->count++];
     storage_file_hold(file);
     run->file = file;
@@ -72,6 +79,19 @@ int log_runs_cut(struct log_runs *r, struct storage_file *file, uint32_t block, 
     if (size - run->at < run->bytes.len)
         run->bytes.len = (size_t)(size - run->at);
     return 0;
+}
+
+bool log_runs_move(struct log_runs *to, struct log_runs *from)
+{
+    if (!reserve(to, from->count))
+        return false;
+    for (size_t i = 0; i < from->count; i++) {
+        const struct log_run unused = to->runs[to->count];
+        to->runs[to->count++] = from->runs[i];
+        from->runs[i] = unused;
+    }
+    from->count = 0;
+    return true;
 }
 
 void log_runs_drop(struct log_runs *r, uint32_t block)

@@ -28,6 +28,9 @@ struct byte_buf *log_runs_tail(struct log_runs *r, struct storage_file *file, ui
                                size_t size);
 /* It was cut to `size`. -ENOMEM. */
 int log_runs_cut(struct log_runs *r, struct storage_file *file, uint32_t block, uint64_t size);
+/* Moves all runs of `from` to the end of `to`. Calls no function of the storage. Returns false, and changes
+ * nothing, on allocation failure. */
+bool log_runs_move(struct log_runs *to, struct log_runs *from);
 /* It is gone. */
 void log_runs_drop(struct log_runs *r, uint32_t block);
 /* Nothing has happened; the memory is kept for what comes. */

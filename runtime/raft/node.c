@@ -92,6 +92,9 @@ static int do_append(struct raft_node *n, const struct raft_effect *f)
     int rc = raft_log_append(n->log, encoded->bytes, n->wall);
     if (rc == 0 && !n->volatile_log)
         raft_recent_add(&n->recent, f->index, &f->msg.append, encoded->bytes, encoded->buffer);
+    if (rc == 0 && !n->volatile_log && n->port != NULL)
+        storage_count_requests(n->port, f->msg.append.count,
+                               n->sync.out && f->msg.append.commit >= n->sync.promise.promise_index);
     return rc;
 }
 

@@ -104,6 +104,31 @@ void raft_node_sync_submit(struct raft_node *n, void (*done)(void *ctx), void *c
         storage_submit(n->port, &s->job);
 }
 
+/* Edits precede all writes of a job, and a vote needs its `then`, so those wait for the next sync. */
+bool raft_node_sync_extend(struct raft_node *n)
+{
+    struct sync *s = &n->sync;
+    struct raft_log_told told;
+    if (!s->out || !s->log || n->port == NULL || n->op == 0 || n->error != 0 || n->sync_vote ||
+        n->files.edits.count > 0 || !storage_lock_queued(&s->job))
+        return false;
+    bool extends = raft_log_sync_more(n->log, &told);
+    if (extends) {
+        s->op = n->op;
+        s->promise = n->asked;
+        n->op = 0;
+        n->sync_log = n->told_sync = false;
+        n->files.generation--; /* The new promise takes the slot of the one that it replaces. */
+        int rc = add_promise(n, &told);
+        assert(rc == 0); /* The submission has opened the file. */
+        (void)rc;
+        s->job.writes = told.writes;
+        s->job.write_count = told.count;
+    }
+    storage_unlock_queued(&s->job);
+    return extends;
+}
+
 void raft_node_leave_files(struct raft_node *n)
 {
     if (n->files.edits.count > 0 && n->error == 0)

@@ -166,13 +166,17 @@ static void on_synced(void *ctx)
         free_group(g);
 }
 
-/* Groups that have a storage hand over what they wait for; one whose last sync is not over waits for that. */
+/* Groups that have a storage hand over what they wait for; one whose last sync has begun waits for that. */
 static void submit_syncs(struct raft_shard *s)
 {
     struct group_list all = s->want_sync;
     struct raft_group *g;
     s->want_sync.first = NULL;
     while ((g = list_pop(&all)) != NULL) {
+        if (g->syncing && raft_node_sync_extend(g->node)) {
+            g->wants_sync = false;
+            continue;
+        }
         if (g->syncing || !raft_node_has_port(g->node)) {
             list_push(&s->want_sync, g);
             continue;

@@ -13,15 +13,11 @@
 #include <time.h>
 
 #define SEGMENT_BYTES (64ULL << 20)
-#define LIGHT_BYTES   (512u << 10)
 #define JOURNALED_MAX (16u << 10)       /* bytes of a group that has only one block */
 #define SMALL_BLOCK   (256u << 10)      /* bytes */
 #define MEASURE_EACH  (64u << 10)       /* bytes of journal between two looks at the free space */
 #define FENCE_APART   INT64_C(10000000) /* ns */
 #define FENCE_BURST   100
-#define LINGER_PART   16
-#define LINGER_MIN_NS 100000
-#define LINGER_MAX_NS 500000
 
 static void queue_init(struct job_queue *q)
 {
@@ -112,6 +108,11 @@ int storage_open(const struct storage_options *opt, struct storage **out)
     pthread_mutex_init(&st->claim_lock, NULL);
     pthread_mutex_init(&st->edit_lock, NULL);
     pthread_cond_init(&st->changed, NULL);
+    pthread_condattr_t monotonic;
+    pthread_condattr_init(&monotonic);
+    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
+    pthread_cond_init(&st->gathered, &monotonic);
+    pthread_condattr_destroy(&monotonic);
     *out = st;
     return 0;
 }
@@ -171,6 +172,7 @@ int storage_close(struct storage *st)
     storage_free_lists(st); /* what could not be synced stays in the journal */
     int closed = journal_close(st->journal, rc == 0);
     pthread_cond_destroy(&st->changed);
+    pthread_cond_destroy(&st->gathered);
     pthread_mutex_destroy(&st->edit_lock);
     pthread_mutex_destroy(&st->claim_lock);
     pthread_mutex_destroy(&st->lock);
@@ -444,7 +446,6 @@ static bool only_appends(const struct storage_job *j)
 static void end_group(struct storage *st, struct storage_job *jobs, struct storage_file *files)
 {
     struct job_queue appends, others;
-    sync_each(jobs, files);
     for (struct storage_file *f = files; f != NULL; f = f->next_dirty)
         f->in_group = false;
     queue_init(&appends);
@@ -492,6 +493,13 @@ static bool gains_from_own_sync(const struct storage *st, const struct storage_j
     return (is_large && bytes_of(jobs) > JOURNALED_MAX) || (storage_is_scarce(st) && storage_is_full(st));
 }
 
+static int64_t monotonic_ns(void)
+{
+    struct timespec t;
+    clock_gettime(CLOCK_MONOTONIC, &t);
+    return (int64_t)t.tv_sec * 1000000000 + t.tv_nsec;
+}
+
 static void run_group(struct storage *st, struct storage_job *jobs)
 {
     size_t count;
@@ -507,51 +515,47 @@ static void run_group(struct storage *st, struct storage_job *jobs)
         needs_journal |= can_journal(j);
     if (needs_journal)
         sync_by_journal(st, jobs);
+    sync_each(jobs, files);
+    if (st->opt.parallel)
+        gather_end(&st->gather, st->requests, atomic_exchange(&st->early_requests, 0), monotonic_ns());
     end_group(st, jobs, files);
     if (needs_journal) /* when nobody waits for the group any more */
         storage_keep_pace(st);
 }
 
-/* Returns true if the time of the group is that of its fsync, not of its bytes. */
-static bool is_light(const struct storage_job *jobs)
+/* Waits for the clients that the last group has served, if that pays (gather.h). Under the lock. */
+static void gather_jobs(struct storage *st)
 {
-    return bytes_of(jobs) <= LIGHT_BYTES;
+    struct gather *g = &st->gather;
+    if (gather_waits(g, st->requests, monotonic_ns())) {
+        const struct timespec until = {.tv_sec = g->until / 1000000000, .tv_nsec = g->until % 1000000000};
+        st->awaited_requests = g->goal;
+        while (st->awaited_requests != 0 && pthread_cond_timedwait(&st->gathered, &st->lock, &until) == 0) {
+        }
+        gather_waited(g, st->awaited_requests == 0);
+        st->awaited_requests = 0;
+    }
+    gather_begin(g, st->requests, monotonic_ns());
 }
 
-static int64_t monotonic_ns(void)
+/* Ends that wait if the jobs have enough requests now. Under the lock. */
+static void check_gathered(struct storage *st)
 {
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (int64_t)t.tv_sec * 1000000000 + t.tv_nsec;
-}
-
-/* A store submits its next job when it hears of the last. If the next group began at once, that job would
- * always just miss it, and a busy store would get only every second fsync. So on a slow disk the next group
- * waits for a small part of an fsync. */
-static void run_and_linger(struct storage *st, struct storage_job *jobs)
-{
-    int64_t began = monotonic_ns();
-    run_group(st, jobs);
-    int64_t pause = (monotonic_ns() - began) / LINGER_PART;
-    if (pause < LINGER_MIN_NS)
+    if (st->awaited_requests == 0 || st->requests < st->awaited_requests)
         return;
-    pthread_mutex_lock(&st->lock);
-    bool is_shared = st->waiting.first != NULL;
-    pthread_mutex_unlock(&st->lock);
-    if (is_shared) /* A signal only shortens the pause. */
-        (void)nanosleep(&(struct timespec){.tv_nsec = pause < LINGER_MAX_NS ? (long)pause : LINGER_MAX_NS},
-                        NULL);
+    st->awaited_requests = 0;
+    pthread_cond_signal(&st->gathered);
 }
 
 bool storage_run(struct storage *st)
 {
     pthread_mutex_lock(&st->lock);
+    if (st->waiting.first != NULL && st->opt.parallel)
+        gather_jobs(st);
     struct storage_job *jobs = queue_take_all(&st->waiting);
     st->groups++;
     pthread_mutex_unlock(&st->lock);
-    if (jobs != NULL && st->opt.parallel && is_light(jobs))
-        run_and_linger(st, jobs);
-    else if (jobs != NULL)
+    if (jobs != NULL)
         run_group(st, jobs);
     storage_shed_segments(st);
     storage_confirm_journal(st);
@@ -647,7 +651,9 @@ static bool run_bulk_job(struct storage *st)
         return false;
     j->next = NULL;
     j->rc = begin_job(st, j);
-    end_group(st, j, group_files(j, &count));
+    struct storage_file *files = group_files(j, &count);
+    sync_each(j, files);
+    end_group(st, j, files);
     st->bulk_done++;
     return true;
 }
@@ -691,6 +697,9 @@ void storage_submit(struct storage_port *p, struct storage_job *j)
             j->older->newer = j;
         st->unapplied = j;
     }
+    if (!bulk && j->write_count == 0 && j->edits.count > 0) /* such as a consumer's acks */
+        storage_count_requests(p, 1, false);
+    check_gathered(st);
     pthread_mutex_unlock(&st->lock);
     if (st->opt.wake == NULL)
         storage_run(st);
@@ -707,16 +716,41 @@ bool storage_is_queued(const struct storage_job *j)
     return j->group > j->port->storage->groups;
 }
 
+void storage_count_requests(struct storage_port *p, uint64_t count, bool early)
+{
+    if (early)
+        atomic_fetch_add_explicit(&p->storage->early_requests, count, memory_order_relaxed);
+    atomic_fetch_add_explicit(&p->storage->requests, count, memory_order_relaxed);
+}
+
+bool storage_lock_queued(struct storage_job *j)
+{
+    struct storage *st = j->port->storage;
+    if (!storage_is_queued(j))
+        return false;
+    pthread_mutex_lock(&st->lock);
+    bool queued = storage_is_queued(j);
+    if (!queued)
+        pthread_mutex_unlock(&st->lock);
+    return queued;
+}
+
+void storage_unlock_queued(struct storage_job *j)
+{
+    check_gathered(j->port->storage);
+    pthread_mutex_unlock(&j->port->storage->lock);
+}
+
 bool storage_extend(struct storage_job *j, struct storage_write *old, const struct storage_write *longer,
                     struct storage_edits *ahead)
 {
-    struct storage *st = j->port->storage;
-    pthread_mutex_lock(&st->lock);
-    bool queued = storage_is_queued(j) && storage_edits_move(&j->ahead, ahead);
-    if (queued)
+    if (!storage_lock_queued(j))
+        return false;
+    bool moved = storage_edits_move(&j->ahead, ahead);
+    if (moved)
         *old = *longer;
-    pthread_mutex_unlock(&st->lock);
-    return queued;
+    storage_unlock_queued(j);
+    return moved;
 }
 
 static void wake_if_owed(struct storage_port *p)

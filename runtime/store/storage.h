@@ -49,7 +49,7 @@ struct storage_options {
     unsigned journal_above; /* A group of up to so many blocks syncs those, and not the journal. */
     uint64_t journal_bytes; /* size at which a journal segment is retired; 0: 64 MiB */
     bool ahead;         /* write a segment's space before it is needed, when there is nothing else to do */
-    bool parallel;      /* short-lived threads may help with many fsyncs */
+    bool parallel;      /* short-lived threads may help with many fsyncs, and a group may wait (gather.h) */
     unsigned syncs_max; /* the most fsyncs that those threads and their caller have in flight; 0: 33 */
     bool dry_run;       /* the disk keeps its changes in memory, so a start need not copy the journal */
     bool keeps_room;    /* keep a headroom and a reserve on the disk (storage_space.c) */

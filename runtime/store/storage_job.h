@@ -94,6 +94,14 @@ bool storage_is_inline(const struct storage_port *);
 void storage_submit(struct storage_port *, struct storage_job *);
 /* Returns true if a submitted job waits for the next group. The answer may be out of date at once. */
 bool storage_is_queued(const struct storage_job *);
+/* Returns true if the job is still queued, and then keeps it so until storage_unlock_queued. Meanwhile the
+ * owner may change its writes, and calls no other function of the storage. */
+bool storage_lock_queued(struct storage_job *);
+void storage_unlock_queued(struct storage_job *);
+/* Counts new requests that wait for an fsync, before a job gets their writes. The count only decides when a
+ * group begins (gather.h). A job that has only edits counts as one by itself. Requests are `early` if those
+ * in the owner's unfinished job have got their replies without it. */
+void storage_count_requests(struct storage_port *, uint64_t count, bool early);
 /* Replaces the job's write `*old` by a longer one, moves `ahead` to its edits of that name, and returns true,
  * if the job is still queued. */
 bool storage_extend(struct storage_job *, struct storage_write *old, const struct storage_write *longer,

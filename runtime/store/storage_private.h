@@ -16,6 +16,7 @@
 #define STORE_STORAGE_PRIVATE_H
 
 #include "base/table.h"
+#include "store/gather.h"
 #include "store/storage_hold.h"
 #include "store/storage_job.h"
 
@@ -114,6 +115,11 @@ struct storage {
     struct journal *journal;
     struct dirty_list *dirty; /* oldest first; the last is the present segment's */
     bool journal_broken;      /* a write to it failed: the next group begins a new segment */
+    struct gather gather;
+    _Atomic uint64_t requests, early_requests; /* see storage_count_requests */
+    uint64_t
+        awaited_requests; /* under the lock: 0, or the value of `requests` for which the next group waits */
+    pthread_cond_t gathered; /* with the lock: `awaited_requests` has become 0 */
     atomic_uint failed_jobs;
     atomic_uint removal_failures; /* see storage_removal_error */
     atomic_int removal_rc;        /* of the last one */

@@ -677,6 +677,9 @@ enum store_rc fs_commit(struct store *s)
     if (fs->failed != STORE_OK)
         return fs->failed;
     fs->commit_wanted = true;
+    if (fs->sync == STORE_SYNC_ALWAYS && fs->written > fs->counted)
+        storage_count_requests(fs->host.port, fs->written - fs->counted, false);
+    fs->counted = fs->written;
     unsigned generation = fs->generation;
     submit_next(fs);
     poll_inline(fs);
@@ -696,8 +699,10 @@ enum store_rc fs_wait_idle(struct file_store *fs)
 void fs_relieve(struct file_store *fs)
 {
     const struct block *b = last_block(fs), *first = first_dirty(fs);
-    if (!fs->commit.out && first != NULL && (first != b || b->raw - b->handed >= RELIEVE_AT))
+    if (!fs->commit.out && first != NULL && (first != b || b->raw - b->handed >= RELIEVE_AT)) {
+        fs->counted = fs->written; /* No client waits for a replica's store. */
         fs_commit(&fs->base);
+    }
     while (fs->backlog >= BACKLOG_MAX && fs->failed == STORE_OK) {
         BLOCKING_EXEMPT(SYNC_FOR_BACKLOG);
         fs_commit(&fs->base);

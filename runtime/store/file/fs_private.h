@@ -404,6 +404,7 @@ struct file_store {
 
     uint64_t backlog; /* bytes of records that are not durable yet */
     uint64_t written; /* mark */
+    uint64_t counted; /* `written` at the last storage_count_requests */
     uint64_t durable;
     uint64_t durable_seq;
     uint64_t committed;   /* as `durable`, which stays below the first of `erases` */
