@@ -83,6 +83,20 @@ groups:
           summary: "Server {{ $labels.instance }} cannot reach a gateway."
           description: "Check the other cluster, the network, and the gateway's URLs. The log has the error of the connection."
 
+      - alert: MidgeConnectionsRefused
+        expr: max by (job, instance, subject) (gnatsd_problem_item{problem="connections_refused"}) > 0
+        labels: {severity: critical, problem: connections_refused}
+        annotations:
+          summary: "Server {{ $labels.instance }} cannot accept connections."
+          description: "Raise the limit on open files (`LimitNOFILE` or `ulimit -n`), or find the clients in `/connz`."
+
+      - alert: MidgeAuthCalloutFailing
+        expr: max by (job, instance, subject) (gnatsd_problem_item{problem="auth_callout_failing"}) > 0
+        labels: {severity: critical, problem: auth_callout_failing}
+        annotations:
+          summary: "Server {{ $labels.instance }} gets no replies from an auth callout service."
+          description: "Start the service, or check its connection and subscription."
+
       - alert: MidgePublishesRefused
         expr: max by (job, instance, subject) (gnatsd_problem_item{problem="publishes_refused"}) > 0
         labels: {severity: critical, problem: publishes_refused}
@@ -217,6 +231,14 @@ groups:
           summary: "Account {{ or $labels.account_name `(and more)` }} has streams, but no valid JWT that grants storage."
           description: "Push a new JWT, or purge the account."
 
+      - alert: MidgeRequestsRefused
+        expr: max by (job, cluster, account_name) (gnatsd_problem_item{problem="requests_refused"}) > 0
+        for: 2m
+        labels: {severity: warning, problem: requests_refused}
+        annotations:
+          summary: "Account {{ or $labels.account_name `(and more)` }} has clients that a limit refuses."
+          description: "Raise the limit that the problem names, or remove what is no longer needed."
+
       - alert: MidgeAccountStorageNearLimit
         expr: max by (job, cluster, account_name) (gnatsd_problem_item{problem="account_near_limit"}) > 0
         for: 5m
@@ -262,7 +284,15 @@ groups:
         labels: {severity: critical, problem: stream_failed}
         annotations:
           summary: "Streams ({{ $value }}) have failed."
-          description: "Read the cause in the log: the disk, the owner of a file, or an entry of the Raft log. `midge store verify` examines the files. In a cluster, stop a server whose disk has failed, and replace its volume."
+          description: "If the disk is full, free space. Otherwise read the cause in the log: the disk, the owner of a file, or an entry of the Raft log. `midge store verify` examines the files. In a cluster, stop a server whose disk has failed, and replace its volume."
+
+      - alert: MidgeStreamFailed
+        expr: max by (job, cluster) (gnatsd_problems{problem="jetstream_disabled"}) > 0
+        for: 1m
+        labels: {severity: critical, problem: jetstream_disabled}
+        annotations:
+          summary: "Streams ({{ $value }}) belong to accounts without JetStream."
+          description: "Add `jetstream: enabled` to the account, and reload."
 
       - alert: MidgeStreamNotReady
         expr: max by (job, cluster) (gnatsd_problems{problem="stream_not_ready"}) > 0
@@ -279,6 +309,21 @@ groups:
         annotations:
           summary: "Stream {{ or $labels.stream_name `(and more)` }} confirms no messages."
           description: "Check the disks of its servers."
+
+      - alert: MidgeStreamSlow
+        expr: max by (job, cluster, account_name, stream_name) (gnatsd_problem_item{problem="stream_slow"}) > 0
+        for: 1m
+        labels: {severity: warning, problem: stream_slow}
+        annotations:
+          summary: "Stream {{ or $labels.stream_name `(and more)` }} confirms messages late."
+          description: "Check the disks and the processor load of its servers, and the network between them."
+
+      - alert: MidgeMessagesDropped
+        expr: max by (job, cluster, account_name, stream_name) (gnatsd_problem_item{problem="messages_dropped"}) > 0
+        labels: {severity: critical, problem: messages_dropped}
+        annotations:
+          summary: "Stream {{ or $labels.stream_name `(and more)` }} has dropped messages because its buffer was full."
+          description: "Let the publishers wait for acks, check the disk, or raise those limits."
 
       - alert: MidgeMessagesLost
         expr: max by (job, cluster, account_name, stream_name) (gnatsd_problem_item{problem="messages_lost"}) > 0
@@ -340,6 +385,14 @@ groups:
         labels: {severity: warning, problem: stream_full}
         annotations:
           summary: "Stream {{ or $labels.stream_name `(and more)` }} is at or near its limit."
+          description: "Raise the limit, or remove messages."
+
+      - alert: MidgeStreamFull
+        expr: max by (job, cluster, account_name, stream_name) (gnatsd_problem_item{problem="stream_refusing"}) > 0
+        for: 5m
+        labels: {severity: warning, problem: stream_refusing}
+        annotations:
+          summary: "Stream {{ or $labels.stream_name `(and more)` }} refuses messages that do not fit."
           description: "Raise the limit, or remove messages."
 
       - alert: MidgeTargetIsApi
@@ -412,10 +465,18 @@ groups:
           summary: "Consumer {{ $labels.stream_name }} > {{ or $labels.consumer_name `(and more)` }} has a message that is redelivered, but never acknowledged."
           description: "Find out why the workers fail on it, or set `max_deliver`."
 
+      - alert: MidgeMessagesExhausted
+        expr: max by (job, cluster, account_name, stream_name, consumer_name) (gnatsd_problem_item{problem="messages_exhausted"}) > 0
+        for: 15m
+        labels: {severity: warning, problem: messages_exhausted}
+        annotations:
+          summary: "Consumer {{ $labels.stream_name }} > {{ or $labels.consumer_name `(and more)` }} has messages that have used up max_deliver."
+          description: "Raise `max_deliver` to deliver them again, or delete them. Dead letters keep such messages out of the queue."
+
       - alert: MidgeConsumerUnread
         expr: max by (job, cluster, account_name, stream_name, consumer_name) (gnatsd_problem_item{problem="consumer_unread"}) > 0
         for: 15m
         labels: {severity: warning, problem: consumer_unread}
         annotations:
           summary: "Consumer {{ $labels.stream_name }} > {{ or $labels.consumer_name `(and more)` }} has messages that no client reads."
-          description: "Start its workers, or bring back the mirror or source that it feeds. Pause or delete it only if nobody needs its messages."
+          description: "Start its workers, or bring back the mirror or source that it feeds. Pause or delete it only if nobody needs its messages. If it is read only now and then, give it the metadata `midge.silence: consumer_unread`."

@@ -73,7 +73,8 @@ struct account {
     _Atomic bool asked_elsewhere;      /* other servers were asked about theirs */
     _Atomic int64_t max_subscriptions; /* limits of each connection; -1: unlimited */
     _Atomic int64_t max_payload;
-    _Atomic int64_t clients_ever; /* connections that were ever bound */
+    _Atomic int64_t clients_ever;     /* connections that were ever bound */
+    _Atomic uint64_t clients_refused; /* because of max_connections */
     struct rate_buckets rates;
     _Atomic bool system;
     unsigned slots; /* cells */

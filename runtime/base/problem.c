@@ -147,6 +147,32 @@ const struct problem_row problem_table[PROBLEMS] = {
             .alert = "MidgeGatewayUnreachable",
             .alert_minutes = 1,
         },
+    [PROBLEM_CONNECTIONS_REFUSED] =
+        {
+            .name = "connections_refused",
+            .severity = PROBLEM_ERROR,
+            .scope = PROBLEM_OF_SERVER,
+            .delay = 15,
+            .lasts = 60,
+            .one = "cannot accept connections",
+            .condition = "A listener fails to accept connections, usually at the limit of file descriptors.",
+            .advice = "Raise the limit on open files (`LimitNOFILE` or `ulimit -n`), or find the clients in "
+                      "`/connz`.",
+            .alert = "MidgeConnectionsRefused",
+        },
+    [PROBLEM_AUTH_CALLOUT_FAILING] =
+        {
+            .name = "auth_callout_failing",
+            .severity = PROBLEM_ERROR,
+            .scope = PROBLEM_OF_SERVER,
+            .delay = 15,
+            .lasts = 300,
+            .one = "gets no replies from an auth callout service",
+            .condition =
+                "Logins time out at the auth callout service, and no reply has come since the first of them.",
+            .advice = "Start the service, or check its connection and subscription.",
+            .alert = "MidgeAuthCalloutFailing",
+        },
     [PROBLEM_PUBLISHES_REFUSED] =
         {
             .name = "publishes_refused",
@@ -167,7 +193,8 @@ const struct problem_row problem_table[PROBLEMS] = {
             .severity = PROBLEM_ERROR,
             .scope = PROBLEM_OF_SERVER,
             .one = "is at or near its limit for file storage",
-            .condition = "Streams use 90% of `max_file_store`.",
+            .condition =
+                "Streams use 90% of `max_file_store`, and 90% of the part that no `max_bytes` reserves.",
             .advice = "Raise the limit, or purge or limit streams.",
             .page = "jetstream.md#limits",
             .alert = "MidgeStorageNearLimit",
@@ -180,7 +207,8 @@ const struct problem_row problem_table[PROBLEMS] = {
             .severity = PROBLEM_ERROR,
             .scope = PROBLEM_OF_SERVER,
             .one = "is at or near its limit for memory storage",
-            .condition = "Streams use 90% of `max_memory_store`.",
+            .condition =
+                "Streams use 90% of `max_memory_store`, and 90% of the part that no `max_bytes` reserves.",
             .advice = "Raise the limit, or purge or limit streams.",
             .page = "jetstream.md#limits",
             .alert = "MidgeMemoryNearLimit",
@@ -217,8 +245,11 @@ const struct problem_row problem_table[PROBLEMS] = {
             .name = "disk_slow",
             .severity = PROBLEM_WARNING,
             .scope = PROBLEM_OF_SERVER,
+            .delay = 20,
+            .lasts = 60,
             .one = "has a slow disk",
-            .condition = "Prometheus finds that one fsync in a hundred takes more than half a second.",
+            .condition = "Fsyncs take more than a second. The alert asks whether one fsync in a hundred "
+                         "takes more than half a second.",
             .advice = "Check the disk, and what else uses it.",
             .alert = "MidgeDiskSlow",
             .alert_minutes = 10,
@@ -280,7 +311,8 @@ const struct problem_row problem_table[PROBLEMS] = {
             .severity = PROBLEM_WARNING,
             .scope = PROBLEM_OF_SERVER,
             .one = "has a certificate that expires soon",
-            .condition = "A certificate in the configuration expires within 14 days.",
+            .condition = "A certificate in the configuration expires within 14 days, and is in the last "
+                         "fifth of its lifetime.",
             .advice = "Renew it and reload.",
             .alert = "MidgeCertificateExpiring",
             .alert_minutes = 5,
@@ -366,6 +398,23 @@ const struct problem_row problem_table[PROBLEMS] = {
             .alert = "MidgeAccountWithdrawn",
             .alert_minutes = 5,
         },
+    [PROBLEM_REQUESTS_REFUSED] =
+        {
+            .name = "requests_refused",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_ACCOUNT,
+            .delay = 15,
+            .lasts = 60,
+            .one = "has clients that a limit refuses",
+            .several = "have clients that a limit refuses",
+            .condition = "The account's logins or JetStream requests are refused because of a limit on "
+                         "connections, streams, consumers or storage, or because no server fits a placement.",
+            .advice = "Raise the limit that the problem names, or remove what is no longer needed.",
+            .page = "jetstream.md#limits",
+            .label = "limit",
+            .alert = "MidgeRequestsRefused",
+            .alert_minutes = 2,
+        },
     [PROBLEM_ACCOUNT_NEAR_LIMIT] =
         {
             .name = "account_near_limit",
@@ -374,7 +423,8 @@ const struct problem_row problem_table[PROBLEMS] = {
             .scope = PROBLEM_OF_ACCOUNT,
             .one = "is at or near its limit",
             .several = "are at or near their limits",
-            .condition = "The account uses 90% of its limit for file or memory storage.",
+            .condition = "The account uses 90% of its limit for file or memory storage, and 90% of the part "
+                         "that no `max_bytes` reserves.",
             .advice = "Raise the account's limit, or purge or limit its streams.",
             .page = "jetstream.md#limits",
             .alert = "MidgeAccountStorageNearLimit",
@@ -420,7 +470,7 @@ const struct problem_row problem_table[PROBLEMS] = {
             .one = "is offline, and waits for a lost volume",
             .several = "are offline, and wait for a lost volume",
             .condition =
-                "The server has started on an empty or older volume, and the stream has no other replica.",
+                "The server has started on an empty or another volume, and the stream has no other replica.",
             .advice = "Mount the volume, delete the stream, or give the lost messages up with `midge cluster "
                       "begin-again`.",
             .page = "reconfiguring.md#give-up-a-lost-volume",
@@ -453,9 +503,25 @@ const struct problem_row problem_table[PROBLEMS] = {
             .one = "has failed",
             .several = "have failed",
             .condition = "The stream could not be recovered, cannot write, or has files that cannot be read.",
-            .advice = "Read the cause in the log: the disk, the owner of a file, or an entry of the Raft "
+            .advice = "If the disk is full, free space. Otherwise read the cause in the log: the disk, the "
+                      "owner of a file, or an entry of the Raft "
                       "log. `midge store verify` examines the files. In a cluster, stop a server whose disk "
                       "has failed, and replace its volume.",
+            .alert = "MidgeStreamFailed",
+            .alert_minutes = 1,
+        },
+    [PROBLEM_JETSTREAM_DISABLED] =
+        {
+            .name = "jetstream_disabled",
+            .kind = "unhealthy",
+            .severity = PROBLEM_ERROR,
+            .scope = PROBLEM_OF_STREAM,
+            .probe = PROBE_FAILS,
+            .one = "belongs to an account without JetStream",
+            .several = "belong to accounts without JetStream",
+            .condition =
+                "The stream's files exist, but the configuration does not enable JetStream for its account.",
+            .advice = "Add `jetstream: enabled` to the account, and reload.",
             .alert = "MidgeStreamFailed",
             .alert_minutes = 1,
         },
@@ -488,6 +554,35 @@ const struct problem_row problem_table[PROBLEMS] = {
             .advice = "Check the disks of its servers.",
             .alert = "MidgeStreamStuck",
             .alert_minutes = 1,
+        },
+    [PROBLEM_STREAM_SLOW] =
+        {
+            .name = "stream_slow",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_STREAM,
+            .delay = 15,
+            .lasts = 60,
+            .one = "confirms messages late",
+            .several = "confirm messages late",
+            .condition =
+                "Publishes wait two seconds or more for the disk or for a quorum, so clients may time out.",
+            .advice = "Check the disks and the processor load of its servers, and the network between them.",
+            .alert = "MidgeStreamSlow",
+            .alert_minutes = 1,
+        },
+    [PROBLEM_MESSAGES_DROPPED] =
+        {
+            .name = "messages_dropped",
+            .severity = PROBLEM_ERROR,
+            .scope = PROBLEM_OF_STREAM,
+            .lasts = 300,
+            .one = "has dropped messages because its buffer was full",
+            .several = "have dropped messages because their buffers were full",
+            .condition = "Publishes have filled `max_buffered_msgs` or `max_buffered_size`. Those without a "
+                         "reply subject are lost.",
+            .advice = "Let the publishers wait for acks, check the disk, or raise those limits.",
+            .page = "jetstream.md#limits",
+            .alert = "MidgeMessagesDropped",
         },
     [PROBLEM_MESSAGES_LOST] =
         {
@@ -603,6 +698,23 @@ const struct problem_row problem_table[PROBLEMS] = {
             .several = "are at or near their limits",
             .condition = "A stream that discards new messages, and is not sealed, uses 90% of `max_msgs` or "
                          "`max_bytes`.",
+            .advice = "Raise the limit, or remove messages.",
+            .page = "jetstream.md#limits",
+            .alert = "MidgeStreamFull",
+            .alert_minutes = 5,
+        },
+    [PROBLEM_STREAM_REFUSING] =
+        {
+            .name = "stream_refusing",
+            .kind = "full",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_STREAM,
+            .delay = 15,
+            .lasts = 60,
+            .one = "refuses messages that do not fit",
+            .several = "refuse messages that do not fit",
+            .condition = "A stream that is not nearly full refuses messages because of its `max_bytes` or "
+                         "its account's limit, as it does with large ones.",
             .advice = "Raise the limit, or remove messages.",
             .page = "jetstream.md#limits",
             .alert = "MidgeStreamFull",
@@ -740,6 +852,22 @@ const struct problem_row problem_table[PROBLEMS] = {
             .advice = "Find out why the workers fail on it, or set `max_deliver`.",
             .alert = "MidgeConsumerStalled",
         },
+    [PROBLEM_MESSAGES_EXHAUSTED] =
+        {
+            .name = "messages_exhausted",
+            .severity = PROBLEM_WARNING,
+            .scope = PROBLEM_OF_CONSUMER,
+            .delay = 60,
+            .one = "has messages that have used up max_deliver",
+            .several = "have messages that have used up max_deliver",
+            .condition =
+                "A work queue or interest stream keeps messages that the consumer no longer delivers.",
+            .advice = "Raise `max_deliver` to deliver them again, or delete them. Dead letters keep such "
+                      "messages out of the queue.",
+            .page = "ordering.md",
+            .alert = "MidgeMessagesExhausted",
+            .alert_minutes = 15,
+        },
     [PROBLEM_CONSUMER_UNREAD] =
         {
             .name = "consumer_unread",
@@ -751,7 +879,8 @@ const struct problem_row problem_table[PROBLEMS] = {
             .condition = "Messages wait in a durable consumer, and no client has used it for a minute, nor "
                          "within `ack_wait` if it has unacknowledged messages.",
             .advice = "Start its workers, or bring back the mirror or source that it feeds. Pause or delete "
-                      "it only if nobody needs its messages.",
+                      "it only if nobody needs its messages. If it is read only now and then, give it the "
+                      "metadata `midge.silence: consumer_unread`.",
             .alert = "MidgeConsumerUnread",
             .alert_minutes = 15,
         },
@@ -763,6 +892,32 @@ enum problem problem_named(slice name)
     while (p < PROBLEMS && !slice_eq_str(name, problem_table[p].name))
         p++;
     return (enum problem)p;
+}
+
+static bool can_be_silenced(enum problem p)
+{
+    return p < PROBLEMS && p != PROBLEM_CONSUMER_OFFLINE && problem_table[p].scope >= PROBLEM_OF_STREAM &&
+           problem_table[p].probe == PROBE_PASSES;
+}
+
+struct problem_set problem_read_silenced(slice list, bool *is_valid)
+{
+    struct problem_set set = {{false}};
+    bool valid = true;
+    for (size_t from = 0, end = 0; list.len > 0 && end <= list.len; end++) {
+        if (end < list.len && list.ptr[end] != ',' && list.ptr[end] != ' ')
+            continue;
+        slice name = slice_from(slice_first(list, end), from);
+        enum problem p = name.len > 0 ? problem_named(name) : PROBLEMS;
+        if (can_be_silenced(p))
+            set.has[p] = true;
+        else
+            valid = valid && name.len == 0;
+        from = end + 1;
+    }
+    if (is_valid != NULL)
+        *is_valid = valid;
+    return set;
 }
 
 const char *problem_severity_name(enum problem_severity severity)

@@ -21,7 +21,10 @@
 #define PROBLEM_NEARLY_FULL 0.9 /* of a limit */
 enum {
     PROBLEM_CERTIFICATE_DAYS = 14,
-    PROBLEM_COPY_LAG = 10000,  /* messages */
+    PROBLEM_COPY_LAG = 10000, /* messages */
+    PROBLEM_CERTIFICATE_SHARE =
+        5,                     /* A short-lived certificate expires soon in the last fifth of its lifetime. */
+    PROBLEM_LATE_SECONDS = 2,  /* from a publish to its confirmation */
     PROBLEM_STALL_SECONDS = 30 /* without an ack */
 };
 
@@ -37,6 +40,8 @@ enum problem {
     PROBLEM_HUB_UNREACHABLE,
     PROBLEM_LEAF_DROPS_REPLICATION,
     PROBLEM_GATEWAY_UNREACHABLE,
+    PROBLEM_CONNECTIONS_REFUSED,
+    PROBLEM_AUTH_CALLOUT_FAILING,
     PROBLEM_PUBLISHES_REFUSED,
     PROBLEM_STORAGE_NEAR_LIMIT,
     PROBLEM_MEMORY_NEAR_LIMIT,
@@ -55,6 +60,7 @@ enum problem {
 
     PROBLEM_ACCOUNT_MISSING,
     PROBLEM_ACCOUNT_WITHDRAWN,
+    PROBLEM_REQUESTS_REFUSED,
     PROBLEM_ACCOUNT_NEAR_LIMIT,
     PROBLEM_MQTT_DROPPING,
 
@@ -62,8 +68,11 @@ enum problem {
     PROBLEM_STREAM_AWAITS_VOLUME,
     PROBLEM_STREAM_NO_LEADER,
     PROBLEM_STREAM_FAILED,
+    PROBLEM_JETSTREAM_DISABLED,
     PROBLEM_STREAM_NOT_READY,
     PROBLEM_STREAM_STUCK,
+    PROBLEM_STREAM_SLOW,
+    PROBLEM_MESSAGES_DROPPED,
     PROBLEM_MESSAGES_LOST,
     PROBLEM_MQTT_REFUSED,
     PROBLEM_STREAM_DAMAGED,
@@ -72,6 +81,7 @@ enum problem {
     PROBLEM_COPY_STOPPED,
     PROBLEM_COPY_LAGGING,
     PROBLEM_STREAM_FULL,
+    PROBLEM_STREAM_REFUSING,
     PROBLEM_TARGET_IS_API,
 
     PROBLEM_CONSUMER_OFFLINE,
@@ -82,6 +92,7 @@ enum problem {
     PROBLEM_LOOK_AHEAD_FULL,
     PROBLEM_CONSUMER_STALLED,
     PROBLEM_MESSAGE_STUCK,
+    PROBLEM_MESSAGES_EXHAUSTED,
     PROBLEM_CONSUMER_UNREAD,
     PROBLEMS
 };
@@ -113,7 +124,8 @@ struct problem_row {
     enum problem_scope scope;
     enum problem_probe probe;
     /* The problem begins when a finding has lasted `delay` seconds, and ends with the finding. A row with
-     * `lasts` is about events: it also ends so many seconds after the finding's stamp has changed. */
+     * `lasts` is about events, which change the finding's stamp. It ends so many seconds after the last one,
+     * and with a `delay` it begins only when they have recurred for that long. */
     int delay, lasts;
     const char *one, *several; /* the predicate of a sentence; `several` is NULL for a server or cluster */
     const char *condition;     /* for the manual */
@@ -122,7 +134,7 @@ struct problem_row {
     const char *label; /* of the metric, for a finding's subject; NULL: "subject" */
     const char *alert;
     int alert_minutes; /* how long the problem must last before the alert fires */
-    /* Set only for what a server cannot see of itself: the PromQL expression by which Prometheus finds it. */
+    /* The PromQL expression of the alert, if Prometheus sees more than the server does. */
     const char *expression;
 };
 
@@ -132,6 +144,17 @@ extern const struct problem_row problem_table[PROBLEMS];
 enum problem problem_named(slice name);
 /* Returns "error", "warning" or "note". */
 const char *problem_severity_name(enum problem_severity);
+
+/* The metadata of a stream or consumer whose value lists problems, separated by commas, that are not reported
+ * for it. The list of a stream also holds for its consumers. */
+#define PROBLEM_SILENCE_KEY "midge.silence"
+struct problem_set {
+    bool has[PROBLEMS];
+};
+/* Returns the listed problems. If `is_valid` is not NULL, it receives whether
+ * all of them can be silenced: only those of a running stream or consumer that no health check depends on
+ * can. */
+struct problem_set problem_read_silenced(slice list, bool *is_valid);
 
 /* Its texts are borrowed for the call that passes it. */
 struct finding {
@@ -159,6 +182,14 @@ __attribute__((format(printf, 4, 5))) void problem_report(const struct finding_s
 static inline bool problem_is_near_limit(double used, double limit)
 {
     return limit > 0 && used >= PROBLEM_NEARLY_FULL * limit;
+}
+
+/* Returns the same for a limit of storage. Streams stay within the bytes that their max_bytes has `reserved`,
+ * so only the rest of the limit can run out. */
+static inline bool problem_is_near_storage_limit(double used, double reserved, double limit)
+{
+    return limit > 0 && used > reserved && used - reserved >= PROBLEM_NEARLY_FULL * (limit - reserved) &&
+           problem_is_near_limit(used, limit);
 }
 
 #endif

@@ -115,6 +115,8 @@ static void refuse_overloaded(struct callout *q)
 static void on_timeout(void *ctx)
 {
     struct callout *q = ctx;
+    if (q->stage == WAITING)
+        atomic_fetch_add(&q->host->callout_timeouts, 1);
     if (q->stage != WAITING)
         q->late = true;
     else if (q->queued || atomic_load(&q->host->callouts) > 1)
@@ -206,6 +208,7 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
         q = q->next;
     if (q == NULL)
         return true; /* too late, or a second one */
+    atomic_store(&q->host->callout_timeouts, 0);
     q->text.len = 0;
     codec_out_put(&q->text, l->data);
     q->stage = READING;

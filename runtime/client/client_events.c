@@ -255,8 +255,7 @@ static __attribute__((noinline)) void stall(struct client *c)
     net_conn_pause(&c->conn, c->conn.loop->now + wait);
 }
 
-/* Slows a publisher that is ahead of a stream or of another server (delivery/pacing.h). */
-static __attribute__((noinline)) void keep_pace(struct client *c, struct pacing *p)
+__attribute__((noinline)) void client_keep_pace(struct client *c, struct pacing *p)
 {
     int64_t pause = p->pause;
     p->pause = 0;
@@ -272,7 +271,7 @@ static inline void apply_backpressure(struct client *c, struct delivery *d)
     if (c->origin.stall > ORIGIN_PACING_NS)
         stall(c);
     if (d->pacing.pause >= PACING_PAUSE_MIN)
-        keep_pace(c, &d->pacing);
+        client_keep_pace(c, &d->pacing);
 }
 
 static bool may_go_on(const struct client *c)

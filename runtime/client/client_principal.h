@@ -23,6 +23,11 @@ static inline uint32_t client_max_payload(const struct client *c)
  * paused, and the caller must leave the message unread. */
 bool client_within_rate(struct client *c, uint32_t size);
 
+struct pacing;
+/* Pauses a publisher that is ahead of a stream or of another server (delivery/pacing.h), and clears the
+ * pause. */
+void client_keep_pace(struct client *c, struct pacing *p);
+
 /* Returns whether the client may publish to the (mapped) subject, by the same rules as client_admit: reserved
  * subjects, the publish lists and allow_responses. A true result uses up one allowed response. Logs nothing.
  */

@@ -224,6 +224,7 @@ void client_conclude(struct client *c, struct auth_attempt *t)
         static const char full[] = "maximum account active connections exceeded";
         client_err(c, "%s", full);
         log_limited_key(c->host->log, LOG_ERR, slice_str(full), "%s - %s", c->label, full);
+        atomic_fetch_add(&t->auth.account->clients_refused, 1);
         c->turned_away = t->auth.account; /* the epoch keeps it for this turn */
         client_close(c, CLOSE_MAX_ACCOUNT_CONNS);
         c->turned_away = NULL;

@@ -155,10 +155,11 @@ struct client_host {
      * log: before there ever was a connection, and after one ended. */
     _Atomic uint32_t dial_reports[2];
     _Atomic(struct link_settings *) link_settings[PEER_KINDS]; /* fabric/link/link.h */
-    const uint8_t *seed, *xseed;      /* of the server's own keys: Ed25519 and X25519 */
-    _Atomic int callouts;             /* logins that the auth callout service is asked about */
-    _Atomic int reload_checks;        /* password hashes under way because of a reload */
-    _Atomic int64_t tls_window_start; /* the rate limit's fixed window */
+    const uint8_t *seed, *xseed;       /* of the server's own keys: Ed25519 and X25519 */
+    _Atomic int callouts;              /* logins that the auth callout service is asked about */
+    _Atomic uint64_t callout_timeouts; /* since the last reply of that service */
+    _Atomic int reload_checks;         /* password hashes under way because of a reload */
+    _Atomic int64_t tls_window_start;  /* the rate limit's fixed window */
     _Atomic int64_t tls_window_count, tls_rejected;
     struct log_budget log_budget; /* of all clients together */
     struct log_summary log_summary;

@@ -5,13 +5,16 @@
  *
  *     a client         is not read for that time
  *     another server   is sent the pace, and applies it to its own publishers (fabric/link/link_pace.c)
+ *     a stream         passes the pace of its republished messages on to its own publishers
  *
- * A connection between servers is never paused, so its other traffic flows. Each loop has its own struct
- * pacing. Times are nanoseconds. */
+ * A connection between servers goes on being read, so that its other traffic flows. It is paused only if the
+ * messages that were already in flight would overflow the receiver. Each loop has its own struct pacing.
+ * Times are nanoseconds. */
 #ifndef DELIVERY_PACING_H
 #define DELIVERY_PACING_H
 
 #include <midge/slice.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 
@@ -28,6 +31,7 @@ struct pace {
 struct pacing {
     int64_t pause;    /* the sum of the costs; 0: the other members are not valid */
     struct pace pace; /* the last one that applied */
+    bool is_urgent;   /* Its receiver will soon drop messages. */
     size_t filter_len;
     uint8_t filter[PACING_FILTER_MAX]; /* the subjects to which that pace applies; empty: not known */
 };
@@ -39,6 +43,7 @@ static inline void pacing_charge(struct pacing *p, struct pace pace, slice filte
     int64_t pause = p->pause + (by_count > by_size ? by_count : by_size);
     p->pause = pause < PACING_PAUSE_MAX ? pause : PACING_PAUSE_MAX;
     p->pace = pace;
+    p->is_urgent = false;
     p->filter_len = filter.len <= sizeof p->filter ? filter.len : 0;
     memcpy(p->filter, slice_ptr(filter), p->filter_len);
 }

@@ -50,6 +50,8 @@ static void pause_accepting(struct net_listener *s, int err)
     if (s->sleep_ms > SLEEP_MAX_MS)
         s->sleep_ms = SLEEP_MAX_MS;
     struct net_loop *l = &s->group->loops[0];
+    s->group->accept_failures++;
+    s->group->accept_error = err;
     env_listener_pause(s->socket, true);
     net_arm(l, &s->wake, l->now + (int64_t)s->sleep_ms * NS_PER_MS, resume, s);
     s->handler.trouble(err, s->sleep_ms, s->ctx);

@@ -87,6 +87,9 @@ struct net_loops {
     void (*last_call)(struct net_loop *l, void *ctx); /* net_loops_stop_after */
     void *last_ctx;
     struct net_loops *_Atomic workers;
+    /* [first loop] How often a listener has failed to accept a connection, and the last error. */
+    uint64_t accept_failures;
+    int accept_error;
     struct net_loop loops[];
 };
 

@@ -12,7 +12,7 @@
 #define GATHER_PAUSE (CLI_SECOND / 2) /* without a further reply, all servers that run have answered */
 #define NEEDS_SYSTEM "; this needs a user of the system account"
 
-enum { SERVERS_MAX = 4096, API_INVALID_JSON = 10025, API_PEER_REMAP = 10075 };
+enum { SERVERS_MAX = 4096, API_INVALID_JSON = 10025, API_NO_JETSTREAM = 10039, API_PEER_REMAP = 10075 };
 
 static const struct flag json_flags[] = {FLAG_JSON, FLAGS_END};
 static const struct flag force_flags[] = {FLAG_FORCE, FLAGS_END};
@@ -24,6 +24,7 @@ static const struct flag remove_flags[] = {
 static const struct flag evacuate_flags[] = {
     {"partial", FLAG_SWITCH, NULL, NULL,
      "where no other server can take a replica, drop it unless it is the last"},
+    {"force f", FLAG_SWITCH, NULL, NULL, NULL},
     FLAGS_END};
 static const struct flag purge_flags[] = {
     {"unseen", FLAG_SWITCH, NULL, NULL,
@@ -257,7 +258,15 @@ static void run_begin_again(void)
     need_cluster();
     const char *stream = operand_name(0, "stream");
     question_confirm("give up the messages that stream %s has on a lost volume", stream);
-    api_call(cli_format("stream %s", stream), cli_format("STREAM.BEGIN_AGAIN.%s", stream), SLICE_EMPTY);
+    slice reply = api_try(cli_format("STREAM.BEGIN_AGAIN.%s", stream), SLICE_EMPTY);
+    if (api_error(reply) == API_NO_JETSTREAM)
+        cli_fail(CLI_FAILED, "this account has no JetStream; log in as a user of the stream's account");
+    if (api_error(reply) == API_STREAM_NOT_FOUND)
+        cli_fail(CLI_NOT_FOUND,
+                 "stream %s: stream not found (%d); the stream of a bucket is KV_%s, and that of an object "
+                 "store OBJ_%s",
+                 stream, API_STREAM_NOT_FOUND, stream, stream);
+    api_check(reply, cli_format("stream %s", stream));
     output_line("Stream %s begins again", stream);
 }
 

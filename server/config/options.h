@@ -318,6 +318,8 @@ struct options {
     slice digest;      /* "sha256:" + 64 hex digits; empty without a file */
     /* The earliest expiry among the files of all TLS blocks, in seconds of Unix time; 0: there is none. */
     int64_t tls_not_after;
+    /* Unix time: when the first certificate comes close to its expiry (base/problem.h), and that expiry. */
+    int64_t tls_renew_by, tls_renewal_expiry;
 
     /* listener and identity */
     slice host;                       /* host, 0.0.0.0 */

@@ -1,5 +1,6 @@
 /* Do the certificates, keys and authorities of a tls block load? The texts are Go's where it has one of its
  * own; for what only a parser of X.509 or keys can say, the parsers differ. */
+#include "base/problem.h"
 #include "base/errtext.h"
 #include "net/pem.h"
 #include "server/config/options_read_private.h"
@@ -182,6 +183,20 @@ static const char *match(X509 *leaf, EVP_PKEY *key)
     return EVP_PKEY_eq(public, key) == 1 ? NULL : "tls: private key does not match public key";
 }
 
+/* Returns 0 for an invalid time. */
+static int64_t unix_time_of(const ASN1_TIME *t)
+{
+    struct tm tm;
+    return ASN1_TIME_to_tm(t, &tm) == 1 ? (int64_t)timegm(&tm) : 0;
+}
+
+static int64_t renewal_time(int64_t not_before, int64_t not_after)
+{
+    const int64_t longest = (int64_t)PROBLEM_CERTIFICATE_DAYS * 24 * 3600;
+    int64_t notice = not_after > not_before ? (not_after - not_before) / PROBLEM_CERTIFICATE_SHARE : 0;
+    return not_after - (notice < longest ? notice : longest);
+}
+
 /* Lowers options.tls_not_after to the time when a file stops working. A chain does with its first certificate
  * that expires, and a set of authorities with its last. */
 static void note_expiry(struct opt_reader *r, slice pem, bool is_chain)
@@ -189,12 +204,15 @@ static void note_expiry(struct opt_reader *r, slice pem, bool is_chain)
     BIO *bio = pem_of_text(pem);
     struct skipped skipped = {.count = 0};
     struct pem_block block;
-    int64_t end = 0;
+    int64_t end = 0, due = 0, due_end = 0;
     while (bio != NULL && next_block(bio, false, &block, &skipped)) {
-        struct tm tm;
         X509 *cert = parse_certificate(&block);
-        int64_t at =
-            cert != NULL && ASN1_TIME_to_tm(X509_get0_notAfter(cert), &tm) == 1 ? (int64_t)timegm(&tm) : 0;
+        int64_t at = cert != NULL ? unix_time_of(X509_get0_notAfter(cert)) : 0;
+        int64_t renew_by = at > 0 ? renewal_time(unix_time_of(X509_get0_notBefore(cert)), at) : 0;
+        if (at > 0 && (due == 0 || (is_chain ? renew_by < due : at > end))) {
+            due = renew_by;
+            due_end = at;
+        }
         if (at > 0 && (end == 0 || (is_chain ? at < end : at > end)))
             end = at;
         OPENSSL_free(block.der);
@@ -203,6 +221,10 @@ static void note_expiry(struct opt_reader *r, slice pem, bool is_chain)
     BIO_free(bio);
     if (end > 0 && (r->o->tls_not_after == 0 || end < r->o->tls_not_after))
         r->o->tls_not_after = end;
+    if (end > 0 && (r->o->tls_renew_by == 0 || due < r->o->tls_renew_by)) {
+        r->o->tls_renew_by = due;
+        r->o->tls_renewal_expiry = due_end;
+    }
 }
 
 /* Stores the expiry in *not_after, unless an earlier pair has. */

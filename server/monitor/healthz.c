@@ -245,9 +245,10 @@ static void take(void *ctx, const struct finding *f)
         return;
     if (f->problem == PROBLEM_OIDC_ISSUER_FAILING) {
         s->has_failing_issuer = true;
-    } else if (f->problem == PROBLEM_TIER_UNUSABLE) {
+    } else if (row->probe == PROBE_WARNS) {
         if (s->warning[0] == '\0')
-            snprintf(s->warning, sizeof s->warning, "JetStream tier cannot be used: %.*s",
+            snprintf(s->warning, sizeof s->warning, "%s: %.*s",
+                     f->problem == PROBLEM_TIER_UNUSABLE ? "JetStream tier cannot be used" : row->name,
                      LOG_SLICE(f->detail));
     } else if (row->scope < PROBLEM_OF_ACCOUNT) {
         snprintf(s->trouble, sizeof s->trouble, "%.*s", LOG_SLICE(f->detail));

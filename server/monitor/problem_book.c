@@ -12,6 +12,7 @@
 struct problem_record {
     struct finding finding; /* Its texts lie in `bytes`. */
     int64_t since;          /* monotonic: when it was first found with this stamp */
+    int64_t recurs_since;   /* in a row about events: the first `since` after the last quiet period */
     bool of_jetstream;
     bool is_carried; /* The last scan has not looked for it, so it stays as it was. */
     bool is_gone;    /* It is kept only until its end is logged. */
@@ -120,11 +121,14 @@ static size_t merge(struct problem_list *old, struct problem_list *fresh, bool h
         struct problem_record *r =
             order < 0 ? outlast(old->records[i++], has_jetstream) : fresh->records[k++];
         if (order >= 0)
-            r->since = now;
+            r->since = r->recurs_since = now;
         if (order == 0) {
             struct problem_record *before = old->records[i++];
             r->is_logged = before->is_logged;
             r->since = !before->is_gone && before->finding.stamp == r->finding.stamp ? before->since : now;
+            if (!before->is_gone &&
+                r->since - before->since < problem_table[r->finding.problem].lasts * SECOND)
+                r->recurs_since = before->recurs_since;
             free(before);
         }
         if (order > 0 && count > 0 && by_finding(&into[count - 1], &r) == 0)
@@ -142,6 +146,8 @@ static int64_t judge(struct problem_record *r, int64_t now)
     const struct problem_row *row = &problem_table[r->finding.problem];
     int64_t begins = r->since + row->delay * SECOND;
     int64_t ends = row->lasts > 0 ? r->since + row->lasts * SECOND : INT64_MAX;
+    if (row->lasts > 0)
+        begins = r->since - r->recurs_since >= row->delay * SECOND ? r->since : ends;
     r->is_active = !r->is_gone && now >= begins && now < ends;
     return r->is_gone || now >= ends ? INT64_MAX : now < begins ? begins : ends;
 }

@@ -1,11 +1,13 @@
 /* Finds the problems of the server itself and of its links (problem_scan.h). */
+#include "base/descriptors.h"
 #include "fabric/gateway/gateway_view.h"
 #include "fabric/gateway/gateways.h"
 #include "fabric/leaf/leaf_problems.h"
 #include "server/monitor/view_request.h"
 #include "server/oidc/key_service.h"
 
-#define DAY 86400 /* seconds */
+#define DAY           86400 /* seconds */
+#define SLOW_FSYNC_NS UINT64_C(1000000000)
 
 static void check_clients(const struct client_host *h, const struct options *o,
                           const struct finding_sink *sink)
@@ -24,14 +26,47 @@ static void check_clients(const struct client_host *h, const struct options *o,
 
 static void check_certificates(struct env *env, const struct options *o, const struct finding_sink *sink)
 {
-    int64_t left = o->tls_not_after - env_wall_ns(env) / INT64_C(1000000000);
-    if (o->tls_not_after <= 0 || left >= (int64_t)PROBLEM_CERTIFICATE_DAYS * DAY)
+    int64_t now = env_wall_ns(env) / INT64_C(1000000000);
+    if (o->tls_not_after <= 0)
         return;
-    if (left <= 0)
+    if (now >= o->tls_not_after)
         sink->take(sink->ctx, &(struct finding){.problem = PROBLEM_CERTIFICATE_EXPIRED});
-    else
+    else if (now > o->tls_renew_by)
         problem_report(sink, PROBLEM_CERTIFICATE_EXPIRING, (struct finding){0}, "%.1f days are left",
-                       (double)left / DAY);
+                       (double)(o->tls_renewal_expiry - now) / DAY);
+}
+
+static void check_logins(const struct client_host *h, const struct finding_sink *sink)
+{
+    const struct accounts *accounts = accounts_now(&h->accounts);
+    const struct account *a;
+    uint64_t count = h->loops->accept_failures;
+    if (count > 0)
+        problem_report(sink, PROBLEM_CONNECTIONS_REFUSED, (struct finding){.stamp = count}, "%s",
+                       strerror(-h->loops->accept_error));
+    if ((count = atomic_load(&h->callout_timeouts)) > 0)
+        problem_report(sink, PROBLEM_AUTH_CALLOUT_FAILING, (struct finding){.stamp = count},
+                       "%llu logins have timed out", (unsigned long long)count);
+    for (size_t i = 0; (a = accounts_at(accounts, i)) != NULL; i++) {
+        if ((count = atomic_load(&a->clients_refused)) > 0)
+            problem_report(
+                sink, PROBLEM_REQUESTS_REFUSED,
+                (struct finding){.account = a->name, .subject = SLICE_LIT("connections"), .stamp = count},
+                "logins exceed its max_connections");
+    }
+}
+
+static void check_fsyncs(struct env *env, const struct finding_sink *sink)
+{
+    struct disk_sync_times times;
+    uint64_t slow = 0;
+    if (env->disk == NULL || !disk_sync_times(descriptors_inner(env->disk), &times))
+        return;
+    for (size_t i = 0; i < DISK_SYNC_BOUNDS; i++)
+        slow += disk_sync_bounds[i] >= SLOW_FSYNC_NS ? times.counts[i + 1] : 0;
+    if (slow > 0)
+        problem_report(sink, PROBLEM_DISK_SLOW, (struct finding){.stamp = slow},
+                       "%llu fsyncs have taken more than a second", (unsigned long long)slow);
 }
 
 /* The cause stays in the log, because it may quote the issuer's reply. */
@@ -73,6 +108,8 @@ void problem_check_server(struct monitor *m, const struct finding_sink *sink)
     const struct options *o = client_settings(h)->owner;
     struct finding_sink issuers = *sink;
     check_clients(h, o, sink);
+    check_logins(h, sink);
+    check_fsyncs(h->env, sink);
     if (atomic_load(&m->reload_failed))
         sink->take(sink->ctx, &(struct finding){.problem = PROBLEM_RELOAD_FAILED});
     check_certificates(h->env, o, sink);

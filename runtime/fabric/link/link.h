@@ -137,6 +137,7 @@ struct link_pending {
 struct told_pace {
     uint64_t key;
     int64_t at;
+    int64_t per_kib;
 };
 enum { LINK_TOLD_PACES = 4 };
 
@@ -190,6 +191,7 @@ struct link {
     _Atomic int64_t last;     /* ns of Unix time: when input last arrived */
     _Atomic uint64_t in_msgs, in_bytes;
     struct told_pace told[LINK_TOLD_PACES];
+    int64_t pauses_earned_at;  /* when it will have earned the pauses that it has taken: link_pace.c */
     struct heard_paces *heard; /* the paces that the peer has set, or NULL; under the outbox lock */
     atomic_bool doubted;       /* link_doubt was called */
     int64_t last_when_doubted; /* the value of `last` at the PING that followed */

@@ -23,6 +23,13 @@
 #define BACKLOG_FROM ((size_t)2 << 20)
 #define BACKLOG_FULL ((size_t)16 << 20)
 
+/* The pauses of a connection whose messages would overflow a stream. A route or gateway carries other
+ * accounts too, so it earns a pause only by being read: a tenth of the time, and at most a second in reserve.
+ */
+#define URGENT_PAUSE_MAX INT64_C(50000000)
+#define PAUSE_RESERVE    INT64_C(1000000000)
+enum { TIME_PER_PAUSE = 10 };
+
 enum { HEARD_MAX = 16, TEXT_MAX = 2 * PACING_FILTER_MAX };
 
 struct heard_pace {
@@ -55,10 +62,27 @@ static size_t removed_prefix(slice filter, slice subject)
     return subject.len;
 }
 
+/* The messages that the peer sent before it had the pace can exceed a stream's buffer. */
+static void pause_reading(struct link *l, int64_t cost)
+{
+    int64_t now = l->conn.loop->now;
+    int64_t pause = cost < PACING_PAUSE_MIN   ? PACING_PAUSE_MIN
+                    : cost < URGENT_PAUSE_MAX ? cost
+                                              : URGENT_PAUSE_MAX;
+    int64_t earned_at = (l->pauses_earned_at > now ? l->pauses_earned_at : now) + pause * TIME_PER_PAUSE;
+    if (l->conn.closing ||
+        (l->peer.kind != DELIVERY_LEAF && earned_at - now > PAUSE_RESERVE * TIME_PER_PAUSE))
+        return;
+    l->pauses_earned_at = earned_at;
+    (void)net_conn_pause(&l->conn, now + pause); /* Otherwise the stream refuses what it has no room for. */
+}
+
 void link_report_pace(struct link *l, struct delivery *d, slice account, slice subject)
 {
     struct pacing *p = &d->pacing;
     char text[TEXT_MAX];
+    if (p->is_urgent)
+        pause_reading(l, p->pause);
     p->pause = 0;
     if (subject.len > PACING_FILTER_MAX)
         subject = SLICE_EMPTY; /* The bare filter may still match. */
@@ -68,9 +92,9 @@ void link_report_pace(struct link *l, struct delivery *d, slice account, slice s
         filter = SLICE_EMPTY;
     uint64_t key = hash_bytes(account, hash_bytes(prefix, hash_bytes(filter, 0)));
     struct told_pace *told = &l->told[key % LINK_TOLD_PACES];
-    if (told->key == key && d->loop->now - told->at < REPEAT_AFTER)
+    if (told->key == key && d->loop->now - told->at < REPEAT_AFTER && p->pace.per_kib <= 2 * told->per_kib)
         return;
-    *told = (struct told_pace){key, d->loop->now};
+    *told = (struct told_pace){key, d->loop->now, p->pace.per_kib};
     int len = snprintf(text, sizeof text, "PACE %lld %lld %.*s%.*s %.*s", (long long)p->pace.per_message,
                        (long long)p->pace.per_kib, LOG_SLICE(prefix), LOG_SLICE(filter), LOG_SLICE(account));
     if (len < (int)sizeof text)

@@ -485,8 +485,35 @@ void call_reply(struct js_call *call, struct codec_out *out)
     send(call, out, false);
 }
 
+/* Returns a sentence about an error that only an operator can end, or NULL. */
+static const char *limit_behind(enum js_error error)
+{
+    switch (error) {
+    case JS_ERR_MAXIMUM_CONSUMERS_LIMIT:
+        return "new consumers exceed max_consumers";
+    case JS_ERR_MAXIMUM_STREAMS_LIMIT:
+        return "new streams exceed max_streams";
+    case JS_ERR_ACCOUNT_RESOURCES_EXCEEDED:
+    case JS_ERR_STORAGE_RESOURCES_EXCEEDED:
+    case JS_ERR_MEMORY_RESOURCES_EXCEEDED:
+        return "streams exceed the storage of the account or server";
+    case JS_ERR_INSUFFICIENT_RESOURCES:
+        return "the server lacks memory or storage";
+    case JS_ERR_CLUSTER_NO_PEERS:
+        return "no servers fit the placement of a stream or consumer";
+    default:
+        return NULL;
+    }
+}
+
 void call_refuse(struct js_call *call)
 {
+    const char *limit = limit_behind(call->failure.error);
+    struct meta_account *account = limit != NULL ? call_account(call) : NULL;
+    if (account != NULL) {
+        account->limit_refusals++;
+        account->last_limit = limit;
+    }
     /* The requester of js_api_describe would list an error as an info. Without a reply it lists the asset as
      * missing. */
     if (call->route->type[0] == '\0') {

@@ -1,5 +1,6 @@
 /* Requests that create, update, delete, purge or describe a stream. */
 #include "jetstream/api/advisory.h"
+#include "base/problem.h"
 #include "jetstream/api/api_private.h"
 #include "jetstream/api/screen.h"
 #include "jetstream/config/consumer_settings.h"
@@ -61,6 +62,9 @@ static bool keep_pinned(struct js_call *call, struct stream_config *next)
     if (!js_metadata_pin_is_valid(&next->metadata))
         return js_fail_text(&call->failure, JS_ERR_STREAM_INVALID_CONFIG, "%s",
                             "stream metadata " JS_PIN_KEY " must be \"true\" or \"false\"");
+    if (!js_metadata_silence_is_valid(&next->metadata))
+        return js_fail_text(&call->failure, JS_ERR_STREAM_INVALID_CONFIG, "%s",
+                            "stream metadata " PROBLEM_SILENCE_KEY " " JS_SILENCE_RULE);
     bool ok = s == NULL || js_metadata_keep_pinned(&view.metadata, &s->config.metadata, &merged);
     if (ok && merged == NULL && call_pins_settings(call))
         ok = js_metadata_pin_all(

@@ -64,6 +64,8 @@ struct meta_account {
     struct meta_totals sums[JS_REPLICAS_MAX + 1]; /* indexed by number of replicas */
     uint64_t requests;                            /* audited API requests */
     uint64_t errors;
+    uint64_t limit_refusals; /* API requests that a limit or a lack of resources has refused */
+    const char *last_limit;  /* a constant text about the last of those */
 };
 
 struct meta_stream {

@@ -1,5 +1,6 @@
 #include "jetstream/config/consumer_settings.h"
 
+#include "base/problem.h"
 #include "jetstream/config/metadata.h"
 
 #include <midge/duration.h>
@@ -170,13 +171,16 @@ bool consumer_settings_read(const struct consumer_config *c, struct consumer_set
         bool is_pin = slice_eq_str(p->key, JS_PIN_KEY);
         if (is_pin && ok && !js_metadata_pin_is_valid(&c->metadata))
             ok = refuse(f, p, "must be \"true\" or \"false\"");
-        if (is_pin || !slice_starts(p->key, PREFIX))
+        bool is_silence = slice_eq_str(p->key, PROBLEM_SILENCE_KEY);
+        if (is_silence && ok && !js_metadata_silence_is_valid(&c->metadata))
+            ok = refuse(f, p, JS_SILENCE_RULE);
+        if (is_pin || is_silence || !slice_starts(p->key, PREFIX))
             continue;
         const struct setting *s = find_setting(p->key);
         /* With any other policy one ack would settle messages that were never delivered or copied. */
         const char *why = s == NULL ? "is unknown; the keys are midge.order_by, midge.max_pending_per_key, "
                                       "midge.look_ahead, midge.dead_letter, midge.stop_key, "
-                                      "midge.expire_after and midge.pin"
+                                      "midge.expire_after, midge.silence and midge.pin"
                           : c->ack_policy != CONSUMER_ACK_EXPLICIT ? "requires the ack policy explicit"
                                                                    : s->read(p->value, out);
         if (why != NULL && ok)

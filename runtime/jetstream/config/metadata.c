@@ -1,4 +1,5 @@
 #include "jetstream/config/metadata.h"
+#include "base/problem.h"
 #include "store/format/hash.h"
 #include "jetstream/config/limits.h"
 #include "jetstream/config/tier_settings.h"
@@ -177,6 +178,13 @@ bool js_metadata_keep_pinned(struct codec_json_map *map, const struct codec_json
     bool ok = kept != NULL && (count == 0 || *merged != NULL);
     free(kept);
     return ok;
+}
+
+bool js_metadata_silence_is_valid(const struct codec_json_map *map)
+{
+    bool is_valid;
+    (void)problem_read_silenced(js_metadata_get(map, PROBLEM_SILENCE_KEY), &is_valid);
+    return is_valid;
 }
 
 bool js_metadata_is_setting(slice key)

@@ -40,6 +40,10 @@ struct codec_json_pair *js_metadata_mark_counted(struct codec_json_map *map);
 uint64_t js_metadata_settings_digest(const struct codec_json_map *);
 /* Returns false if the metadata gives that key another value than "true" or "false". */
 bool js_metadata_pin_is_valid(const struct codec_json_map *);
+/* Returns false if the value of PROBLEM_SILENCE_KEY (base/problem.h) names a problem that cannot be silenced.
+ */
+bool js_metadata_silence_is_valid(const struct codec_json_map *);
+#define JS_SILENCE_RULE "must list problems that can be silenced, as in \"consumer_unread,stream_full\""
 /* Adds the pinned keys of `old` that the request's `map` omits. The map then points into `old` and *merged,
  * which the caller frees and which is NULL if nothing is pinned. Returns false on allocation failure. */
 bool js_metadata_keep_pinned(struct codec_json_map *map, const struct codec_json_map *old,

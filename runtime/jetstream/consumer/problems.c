@@ -2,8 +2,9 @@
 
 #include "jetstream/consumer/consumer_private.h"
 
-#define UNREAD_AFTER  (60 * SEC)
-#define MARKS_SKIPPED 16 /* in the search for the oldest unacknowledged message */
+#define UNREAD_AFTER      (60 * SEC)
+#define EXHAUSTED_COUNTED 1000 /* redelivered messages that a scan looks at */
+#define MARKS_SKIPPED     16   /* in the search for the oldest unacknowledged message */
 
 /* ---- a backlog without a reader ---- */
 
@@ -97,6 +98,24 @@ static void find_late_acks(const struct consumer *c, struct finding about, const
                        (unsigned long long)seq, (unsigned long long)redeliveries_of(c, seq) + 1);
 }
 
+/* A work queue or an interest stream keeps an exhausted message, which is redelivered but no longer pending.
+ */
+static void find_exhausted(const struct consumer *c, struct finding about, const struct finding_sink *sink)
+{
+    const struct consumer_state *s = state_of(c);
+    const struct seqmap_entry *e = seqmap_after(&s->redelivered, 0);
+    unsigned long long count = 0, first = 0;
+    if (!keeps_interest(c) || c->config.max_deliver <= 0)
+        return;
+    for (int i = 0; e != NULL && i < EXHAUSTED_COUNTED; i++, e = seqmap_after(&s->redelivered, e->key)) {
+        if (!may_deliver_again(c, e->a) && seqmap_get(&s->pending, e->key) == NULL && count++ == 0)
+            first = e->key;
+    }
+    if (count > 0)
+        problem_report(sink, PROBLEM_MESSAGES_EXHAUSTED, about, "%s%llu, of which the first is message %llu",
+                       e != NULL ? "at least " : "", count, first);
+}
+
 void consumer_find_problems(const struct consumer *c, int64_t now, struct finding about,
                             const struct finding_sink *sink)
 {
@@ -106,6 +125,7 @@ void consumer_find_problems(const struct consumer *c, int64_t now, struct findin
     if (state_of(c)->held > 0 && is_ordered(c))
         problem_report(sink, PROBLEM_KEY_STOPPED, about, "dead letters that hold a key: %llu",
                        (unsigned long long)state_of(c)->held);
+    find_exhausted(c, about, sink);
     /* The operator has not created the consumer of a copy, and a pause stops that copy without an error. */
     if (c->config.sourcing && (is_unread(c, now) || (consumer_paused(c, now) && has_backlog(c))))
         problem_report(

@@ -70,12 +70,13 @@ static void find_offline_members(const struct js_node *n, const struct finding_s
         if (!is_away(n, meta.peers.ids[i]))
             continue;
         const struct js_peer *p = js_peers_find(js_cluster_peers(n->cluster), meta.peers.ids[i]);
+        slice name = p != NULL ? p->name : js_cluster_former_name(n->cluster, meta.peers.ids[i]);
         raft_id_text(meta.peers.ids[i], id);
         snprintf(unknown, sizeof unknown, "peer %s", id);
         sink->take(
             sink->ctx,
             &(struct finding){.problem = PROBLEM_SERVER_OFFLINE,
-                              .subject = p != NULL ? p->name : slice_str(unknown),
+                              .subject = name.len > 0 ? name : slice_str(unknown),
                               .detail = p != NULL && p->online
                                             ? SLICE_LIT("it is connected, but its JetStream does not reply")
                                             : SLICE_EMPTY});
@@ -84,11 +85,19 @@ static void find_offline_members(const struct js_node *n, const struct finding_s
 
 /* ---- limits ---- */
 
-static void check_limit(const struct finding_sink *sink, enum problem problem, struct finding about,
-                        double used, double limit)
+static void check_limit(const struct finding_sink *sink, enum problem problem, double used, double reserved,
+                        double limit)
 {
-    if (problem_is_near_limit(used, limit))
-        problem_report(sink, problem, about, "%.1f of %.1f MiB are in use", used / MIB, limit / MIB);
+    if (problem_is_near_storage_limit(used, reserved, limit))
+        problem_report(sink, problem, (struct finding){0}, "%.1f of %.1f MiB are in use", used / MIB,
+                       limit / MIB);
+}
+
+static void add_reservations(void *ctx, const struct js_account_view *account)
+{
+    double *reserved = ctx;
+    reserved[STORE_FILE] += (double)account->reserved_storage;
+    reserved[STORE_MEMORY] += (double)account->reserved_memory;
 }
 
 static void find_server_limits(const struct js_node *n, const struct finding_sink *sink)
@@ -97,11 +106,13 @@ static void find_server_limits(const struct js_node *n, const struct finding_sin
     double memory = (double)atomic_load(&n->memory), max_memory = (double)js_view_max(n, true);
     uint64_t free_bytes, size, refused_at = (uint64_t)atomic_load(&n->limit_logged);
     storage -= (double)tier_service_cached(n->options.tier); /* The cache yields to messages. */
-    check_limit(sink, PROBLEM_STORAGE_NEAR_LIMIT, (struct finding){0}, storage, max_storage);
-    check_limit(sink, PROBLEM_MEMORY_NEAR_LIMIT, (struct finding){0}, memory, max_memory);
+    double reserved[USAGE_KINDS] = {0};
+    if (problem_is_near_limit(storage, max_storage) || problem_is_near_limit(memory, max_memory))
+        js_view_accounts(n, add_reservations, reserved);
+    check_limit(sink, PROBLEM_STORAGE_NEAR_LIMIT, storage, reserved[STORE_FILE], max_storage);
+    check_limit(sink, PROBLEM_MEMORY_NEAR_LIMIT, memory, reserved[STORE_MEMORY], max_memory);
     if (disk_space(n->root.disk, n->dir, &free_bytes, &size) == 0)
-        check_limit(sink, PROBLEM_DISK_ALMOST_FULL, (struct finding){0}, (double)size - (double)free_bytes,
-                    (double)size);
+        check_limit(sink, PROBLEM_DISK_ALMOST_FULL, (double)size - (double)free_bytes, 0, (double)size);
     if (refused_at != 0)
         problem_report(sink, PROBLEM_PUBLISHES_REFUSED, (struct finding){.stamp = refused_at}, "%s",
                        max_storage >= 0 && storage >= max_storage ? "it has reached max_file_store"
@@ -112,14 +123,34 @@ static void find_server_limits(const struct js_node *n, const struct finding_sin
                            : "the log names the limit");
 }
 
+/* Returns what max_bytes reserves of an account's limit, for each replica of a stream in this tier. */
+static double reserved_in_tier(const struct meta_account *m, unsigned tier, enum store_kind kind)
+{
+    double all_replicas = 0;
+    for (unsigned replicas = 1; replicas <= JS_REPLICAS_MAX; replicas++) {
+        if (!m->limits.tiered || replicas == tier)
+            all_replicas += (double)replicas * (double)meta_account_totals(m, replicas).reserved[kind];
+    }
+    return all_replicas / tier;
+}
+
 /* Only the tiers that have streams here count, because the others may have no limit of their own. */
 static void find_account_limits(const struct js_account *a, const struct finding_sink *sink)
 {
+    const struct meta_account *m = meta_account(a->node->meta, a->account->name);
+    if (m != NULL && m->limit_refusals > 0)
+        problem_report(sink, PROBLEM_REQUESTS_REFUSED,
+                       (struct finding){.account = a->account->name,
+                                        .subject = SLICE_LIT("jetstream"),
+                                        .stamp = m->limit_refusals},
+                       "%s", m->last_limit);
     for (int kind = 0; kind < USAGE_KINDS; kind++) {
         for (unsigned tier = 1; tier < USAGE_TIERS; tier++) {
             uint64_t limit, room = account_usage_room(&a->usage, tier, (enum store_kind)kind, &limit);
             if (account_usage_local(&a->usage, tier, (enum store_kind)kind) == 0 ||
-                !problem_is_near_limit((double)(limit - room), (double)limit))
+                !problem_is_near_storage_limit(
+                    (double)(limit - room), m != NULL ? reserved_in_tier(m, tier, (enum store_kind)kind) : 0,
+                    (double)limit))
                 continue;
             problem_report(sink, PROBLEM_ACCOUNT_NEAR_LIMIT, (struct finding){.account = a->account->name},
                            "it uses %.0f%% of its %s storage", 100 * (double)(limit - room) / (double)limit,
@@ -161,10 +192,10 @@ static void report_unrecovered(void *ctx, slice account, slice stream)
                    early ? "is not recovered yet" : "could not be recovered");
 }
 
-static bool jwt_denies_jetstream(const struct accounts_ref *accounts, slice name)
+static bool lacks_jetstream(const struct accounts_ref *accounts, slice name)
 {
     const struct account_jetstream *js = accounts_jetstream_of(accounts_now(accounts), name);
-    return js != NULL && !js->enabled && accounts_can_load(accounts, name);
+    return js != NULL && !js->enabled;
 }
 
 static void report_absent(void *ctx, slice account, slice stream, const char *why)
@@ -176,9 +207,14 @@ static void report_absent(void *ctx, slice account, slice stream, const char *wh
         problem_report(s->sink, PROBLEM_ACCOUNT_WITHDRAWN, about, "has streams, but no valid JWT");
     else if (stream.len == 0)
         problem_report(s->sink, PROBLEM_ACCOUNT_MISSING, about, "could not be resolved");
-    else if (jwt_denies_jetstream(accounts, account))
+    else if (lacks_jetstream(accounts, account) && accounts_can_load(accounts, account))
         problem_report(s->sink, PROBLEM_ACCOUNT_WITHDRAWN, about,
                        "has streams, but no valid JWT that grants storage");
+    else if (lacks_jetstream(accounts, account))
+        problem_report(s->sink, PROBLEM_JETSTREAM_DISABLED,
+                       (struct finding){
+                           .account = account, .stream = stream, .is_predicate = s->node->clustered == NULL},
+                       "%s", s->node->clustered == NULL ? "could not be recovered" : "stream not found");
     else if (s->node->clustered != NULL)
         problem_report(s->sink, PROBLEM_STREAM_NOT_READY,
                        (struct finding){.account = account, .stream = stream}, "stream not found%s%s",

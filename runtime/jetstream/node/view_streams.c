@@ -2,6 +2,7 @@
 #include "jetstream/node/view_problems.h"
 
 #include "delivery/api_guard.h"
+#include "jetstream/config/metadata.h"
 #include "jetstream/consumer/problems.h"
 #include "jetstream/node/consumers/consumer_replica.h"
 #include "jetstream/node/hosted/hosted.h"
@@ -47,13 +48,14 @@ static bool check_replica(const struct hosted_stream *h, struct finding about,
     bool has_leader = hosted_stream_leads(h) || atomic_load(&h->role.leader) != 0;
     /* A restart would not help, and the replica follows again while another member restarts. */
     bool fails = why != NULL && (!damage.awaits_limit || damage.is_broken || damage.is_damaged);
+    bool lacks_disk = damage.rests && !damage.awaits_limit; /* It has stopped after a failed write. */
     about.passes_probe = about.passes_probe || !fails;
     if (why != NULL)
         problem_report(sink,
-                       damage.is_broken    ? PROBLEM_STREAM_FAILED
-                       : damage.is_damaged ? PROBLEM_STREAM_DAMAGED
-                       : has_leader        ? PROBLEM_STREAM_DEGRADED
-                                           : PROBLEM_STREAM_NO_LEADER,
+                       damage.is_broken || lacks_disk ? PROBLEM_STREAM_FAILED
+                       : damage.is_damaged            ? PROBLEM_STREAM_DAMAGED
+                       : has_leader                   ? PROBLEM_STREAM_DEGRADED
+                                                      : PROBLEM_STREAM_NO_LEADER,
                        about, "%s", why);
     about.passes_probe = true;
     if (why == NULL && !has_leader)
@@ -100,21 +102,43 @@ static bool check_service(const struct hosted_stream *h, struct finding about,
     return why != NULL;
 }
 
-/* Other streams make room themselves, and a sealed one takes no messages anyway. */
+/* Returns whether it has reported the stream as full. Other streams make room themselves, and a sealed one
+ * takes no messages anyway. */
+static bool check_fill(const struct hosted_stream *h, struct finding about, const struct finding_sink *sink)
+{
+    const struct stream_config *c = stream_config(h->engine);
+    if (c->discard != STORE_DISCARD_NEW || c->sealed || !hosted_stream_leads(h))
+        return false;
+    const struct store_state st = hosted_store_state(h);
+    if (problem_is_near_limit((double)st.msgs, (double)c->max_msgs))
+        problem_report(sink, PROBLEM_STREAM_FULL, about, "it has %llu of %lld messages",
+                       (unsigned long long)st.msgs, (long long)c->max_msgs);
+    else if (problem_is_near_limit((double)st.bytes, (double)c->max_bytes))
+        problem_report(sink, PROBLEM_STREAM_FULL, about, "it has %llu of %lld bytes",
+                       (unsigned long long)st.bytes, (long long)c->max_bytes);
+    else
+        return false;
+    return true;
+}
+
 static void check_publishes(const struct hosted_stream *h, struct finding about,
                             const struct finding_sink *sink)
 {
-    const struct stream_config *c = stream_config(h->engine);
     const struct stream_service service = stream_service(h->engine);
-    if (c->discard == STORE_DISCARD_NEW && !c->sealed && hosted_stream_leads(h)) {
-        const struct store_state st = hosted_store_state(h);
-        if (problem_is_near_limit((double)st.msgs, (double)c->max_msgs))
-            problem_report(sink, PROBLEM_STREAM_FULL, about, "it has %llu of %lld messages",
-                           (unsigned long long)st.msgs, (long long)c->max_msgs);
-        else if (problem_is_near_limit((double)st.bytes, (double)c->max_bytes))
-            problem_report(sink, PROBLEM_STREAM_FULL, about, "it has %llu of %lld bytes",
-                           (unsigned long long)st.bytes, (long long)c->max_bytes);
-    }
+    bool is_full = check_fill(h, about, sink);
+    about.stamp = service.size_refusals;
+    if (!is_full && service.size_refusals > 0)
+        problem_report(sink, PROBLEM_STREAM_REFUSING, about, "messages refused: %llu",
+                       (unsigned long long)about.stamp);
+    about.stamp = atomic_load_explicit(&h->ingest.dropped, memory_order_relaxed);
+    if (about.stamp > 0)
+        problem_report(sink, PROBLEM_MESSAGES_DROPPED, about, "messages dropped: %llu",
+                       (unsigned long long)about.stamp);
+    about.stamp = h->latency.late;
+    if (h->latency.late > 0)
+        problem_report(sink, PROBLEM_STREAM_SLOW, about, "a publish has waited %.1f seconds for %s",
+                       (double)h->latency.waited / NS_PER_SECOND,
+                       h->replica != NULL ? "a quorum of its replicas" : "its disk");
     about.stamp = service.progress;
     if (service.has_unconfirmed && hosted_stream_leads(h))
         problem_report(sink, PROBLEM_STREAM_STUCK, about, "it waits for %s",
@@ -146,6 +170,31 @@ static void check_targets(const struct hosted_stream *h, struct finding about,
     }
 }
 
+/* A sink that passes on the findings which the metadata does not silence. */
+struct silencer {
+    struct finding_sink sink;
+    const struct finding_sink *next;
+    struct problem_set silenced;
+};
+
+static void pass_unless_silenced(void *ctx, const struct finding *f)
+{
+    const struct silencer *s = ctx;
+    if (!s->silenced.has[f->problem])
+        s->next->take(s->next->ctx, f);
+}
+
+/* Returns the sink for a stream or consumer with this metadata. It may lie in `room`. */
+static const struct finding_sink *sink_for(const struct codec_json_map *metadata,
+                                           const struct finding_sink *next, struct silencer *room)
+{
+    slice list = js_metadata_get(metadata, PROBLEM_SILENCE_KEY);
+    if (list.len == 0)
+        return next;
+    *room = (struct silencer){{pass_unless_silenced, room}, next, problem_read_silenced(list, NULL)};
+    return &room->sink;
+}
+
 struct consumer_search {
     struct finding about;
     const struct finding_sink *sink;
@@ -169,7 +218,9 @@ static size_t check_consumers(const struct hosted_stream *h, struct finding abou
     for (size_t i = 0; i < h->consumers.hosted.count; i++) {
         const struct hosted_consumer *c = h->consumers.hosted.items[i].value;
         about.consumer = h->consumers.hosted.items[i].name;
-        consumer_find_problems(c->engine, now, about, sink);
+        struct silencer silencer;
+        consumer_find_problems(c->engine, now, about,
+                               sink_for(&consumer_config(c->engine)->metadata, sink, &silencer));
     }
     for (const struct consumer_replica *r = h->consumers.replicas; r != NULL; r = r->next, count++) {
         if (r->state != CONSUMER_REPLICA_JOINED || consumer_replica_is_moving_ephemeral(r))
@@ -191,14 +242,17 @@ static size_t check_consumers(const struct hosted_stream *h, struct finding abou
 }
 
 /* Returns the number of items that it has looked at. */
-static size_t check_stream(const struct hosted_stream *h, const struct finding_sink *sink)
+static size_t check_stream(struct hosted_stream *h, const struct finding_sink *sink)
 {
+    struct silencer silencer;
     struct finding about = {.account = h->account->name, .stream = slice_str(h->name)};
     if (h->engine == NULL) /* The API loop reports it, unless it ends. */
         return 1;
+    sink = sink_for(&stream_config(h->engine)->metadata, sink, &silencer);
     bool fails = check_service(h, about, sink);
     if (!hosted_stream_is_open(h))
         return 1;
+    hosted_latency_begin(h);
     check_publishes(h, about, sink);
     check_targets(h, about, sink);
     hosted_source_find_problems(h, about, sink);

@@ -618,6 +618,7 @@ int js_identity_open(struct js_cluster *c)
     int error = files_trouble(rc) ? files_errno(rc) : js_volumes_open(c);
     if (error != 0)
         return error;
+    js_member_names_open(c);
     if (rc == STORE_OK) {
         d->id = raft_id_of(text);
         log_inf(c->options.log, "JetStream store has the cluster ID %s", text);

@@ -204,6 +204,9 @@ const char *js_cluster_health_error(const struct js_cluster *, char text[JS_HEAL
 bool js_cluster_is_kept_out(const struct js_cluster *);
 /* [API loop] Returns true if the cluster saw this server on another volume before this start. */
 bool js_cluster_had_other_volume(const struct js_cluster *);
+/* [API loop] Returns the name of a server that this one has seen, also before this start, or an empty slice.
+ * It is valid until the end of the turn. */
+slice js_cluster_former_name(const struct js_cluster *, raft_id);
 /* [API loop] Returns false if an API request is for a connected cluster with another ID. `origin` and
  * `cluster` name the server at which it entered, or are empty. */
 struct internal_msg;

@@ -314,6 +314,19 @@ bool js_identity_admits(const struct js_cluster *, const struct internal_msg *);
 /* Repeats requests and lets hellos expire. Call it once a second with the meta group's status. */
 void js_identity_tick(struct js_cluster *, const struct raft_status *);
 
+/* ---- member_names.c: the names of the other servers; all on the API loop ---- */
+
+struct js_member_names {
+    bool is_open;
+    size_t len;
+    uint8_t text[8192];
+};
+
+/* Reads the file, and adds the servers that are known already. A file that cannot be read is replaced. */
+void js_member_names_open(struct js_cluster *);
+/* Records the server's name if it is new. */
+void js_member_names_add(struct js_cluster *, const struct js_peer *);
+
 /* ---- volumes.c: the volume of each member; all on the API loop ---- */
 
 #define JS_VOLUMES_SIZE(members) (sizeof(raft_id) + 1 + (members) * sizeof(raft_id))
@@ -353,6 +366,7 @@ struct js_cluster {
     struct js_hub hub;
     struct js_identity identity;
     struct js_volumes volumes;
+    struct js_member_names names;
     struct js_clocks clocks;
     struct js_fitness fitness;
     struct js_balance balance;

@@ -204,6 +204,7 @@ static void on_stats(struct peer_table *b, const struct internal_msg *l)
     if (other_traffic)
         js_traffic_recheck(b->cluster);
     if (news) {
+        js_member_names_add(b->cluster, &peer);
         notify_meta(b);
         js_meta_heartbeat(b->cluster);
     }

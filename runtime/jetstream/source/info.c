@@ -24,7 +24,14 @@ void sourcing_find_problems(const struct sourcing *s, int64_t now, struct findin
         const char *why = in->error.error != JS_OK ? in->error.text : upstream_problem(in, now);
         slice api = in->config->has_external ? in->config->external.api : SLICE_EMPTY;
         about.subject = in->config->name;
-        if (why != NULL)
+        if (in->error.error == JS_ERR_CONSUMER_STREAM_IDENTITY_MISMATCH && upstream_is_mirror(in))
+            problem_report(sink, PROBLEM_COPY_STOPPED, about,
+                           "nothing is copied from %.*s%s%.*s: %s; to go on with this origin, set the "
+                           "metadata " MIRROR_RESUME_KEY "=%llu",
+                           (int)about.subject.len, (const char *)slice_ptr(about.subject),
+                           api.len > 0 ? " at " : "", (int)api.len, (const char *)slice_ptr(api), why,
+                           (unsigned long long)in->seq);
+        else if (why != NULL)
             problem_report(sink, PROBLEM_COPY_STOPPED, about, "nothing is copied from %.*s%s%.*s: %s",
                            (int)about.subject.len, (const char *)slice_ptr(about.subject),
                            api.len > 0 ? " at " : "", (int)api.len, (const char *)slice_ptr(api), why);

@@ -94,6 +94,8 @@ struct stream_service stream_service(const struct stream *s)
     store_progress(s->store, &p);
     return (struct stream_service){.has_unconfirmed = s->waiting.len > 0 || s->inflight.msgs > 0,
                                    .progress = is_replicated(s) ? s->landed : p.durable,
+                                   .goal = is_replicated(s) ? s->landed + s->inflight.msgs : p.written,
+                                   .size_refusals = s->size_refusals,
                                    .mqtt_refusals = s->mqtt_refusals};
 }
 
@@ -103,6 +105,9 @@ void reply_error(struct stream *s, slice reply, const struct js_failure *f, uint
     struct codec_out out = codec_out_on(text, sizeof(text));
     if (slice_starts(reply, SLICE_LIT("$MQTT.JSA.")) && !slice_starts(s->config.name, SLICE_LIT("$MQTT_")))
         s->mqtt_refusals++;
+    if (f->error == JS_ERR_ACCOUNT_RESOURCES_EXCEEDED ||
+        (f->error == JS_ERR_STREAM_STORE_FAILED && strcmp(f->text, store_rc_text(STORE_MAX_BYTES)) == 0))
+        s->size_refusals++;
     reply_write_failure(s->config.name, f, &out);
     if (!is_conflict(f) || !is_replicated(s) || s->options.sink.conflict == NULL)
         reply_to_publisher(s, reply, codec_out_slice(&out), mark);

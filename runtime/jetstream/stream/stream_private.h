@@ -113,18 +113,18 @@ struct stream {
 
     /* State derived from the messages. It is rolled back with them. */
     struct msg_ids ids;
-    uint64_t ids_through;             /* during recovery: `ids` covers the messages up to here */
-    struct codec_out last_id;         /* of the last message that was accepted */
-    bool last_id_lost;                /* that message is gone, and nothing has recorded its id */
-    struct codec_out proposed_id;     /* of the last message in `inflight` */
-    uint64_t mqtt_refusals;           /* see service.h */
-    uint64_t losses;                  /* see stream_losses */
-    bool rewound;                     /* a write has failed, and stream_roll_back has yet to succeed */
-    struct schedule_table *schedules; /* NULL: the stream has none */
-    bool schedules_stale;             /* a bulk removal may have removed schedules */
-    bool schedules_void;              /* the table is invalid and must be rebuilt from all messages */
-    bool schedules_scan;              /* the table is being rebuilt */
-    int64_t schedule_at;              /* of the wall clock, like expire_at and forget_at */
+    uint64_t ids_through;                  /* during recovery: `ids` covers the messages up to here */
+    struct codec_out last_id;              /* of the last message that was accepted */
+    bool last_id_lost;                     /* that message is gone, and nothing has recorded its id */
+    struct codec_out proposed_id;          /* of the last message in `inflight` */
+    uint64_t mqtt_refusals, size_refusals; /* see service.h */
+    uint64_t losses;                       /* see stream_losses */
+    bool rewound;                          /* a write has failed, and stream_roll_back has yet to succeed */
+    struct schedule_table *schedules;      /* NULL: the stream has none */
+    bool schedules_stale;                  /* a bulk removal may have removed schedules */
+    bool schedules_void;                   /* the table is invalid and must be rebuilt from all messages */
+    bool schedules_scan;                   /* the table is being rebuilt */
+    int64_t schedule_at;                   /* of the wall clock, like expire_at and forget_at */
     struct facts facts;
     struct history_state history;
     int64_t snapshot_last_ts;      /* for stream_last_time, until the next copy; otherwise 0 */

@@ -172,6 +172,8 @@ static size_t on_bytes(struct client *c, slice all)
         if (rc == CODEC_MORE)
             break;
         on_packet(c, &ev);
+        if (client_delivery(c)->pacing.pause >= PACING_PAUSE_MIN)
+            client_keep_pace(c, &client_delivery(c)->pacing);
     }
     mqtt_batch_start(c, in);
     return (size_t)(in.ptr - all.ptr);

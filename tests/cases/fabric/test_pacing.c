@@ -47,7 +47,7 @@ static void a_client_of_the_same_server_is_paced(void)
 static void add_cluster(const char *more)
 {
     add_server_with(text_of(STORE(SMALL_BUFFER) MEMBER("a", 1, 2) "server_tags: [here]\n%s", more), 32 << 10);
-    add_server(STORE("") MEMBER("a", 2, 1) HUB(2));
+    add_server(STORE("") MEMBER("a", 2, 1) HUB(2) "server_tags: [there]\n");
     run(5 * SECOND);
     create(0, "S", "'subjects':['s.>'],'placement':{'tags':['here']}");
 }
@@ -78,7 +78,8 @@ static void a_pace_follows_a_mapping_at_the_hub(void)
 
 static void a_gateway_carries_the_pace(void)
 {
-    add_server(STORE(SMALL_BUFFER) MEMBER("a", 1, 2) GATEWAY("a", 1, "b", 3) "server_tags: [here]\n");
+    add_server_with(STORE(SMALL_BUFFER) MEMBER("a", 1, 2) GATEWAY("a", 1, "b", 3) "server_tags: [here]\n",
+                    32 << 10);
     add_server(STORE("") MEMBER("a", 2, 1) GATEWAY("a", 2, "b", 3));
     add_server(GATEWAY("b", 3, "a", 1));
     run(5 * SECOND);
@@ -136,12 +137,74 @@ static void a_leaf_node_cannot_stop_the_publishers_of_its_hub(void)
     close_world();
 }
 
+static void check_stored(unsigned count)
+{
+    run(20 * SECOND);
+    CU_ASSERT_EQUAL(messages_in(0, "S"), count);
+    close_world();
+}
+
+/* The burst has left its publisher before a pace can reach it. */
+static void check_backlog(unsigned server)
+{
+    sim_server_stall(servers[0], SIM_STALL_ALL);
+    sim_delay(sim_server_host(servers[0]), sim_server_host(servers[server]), 200 * MS);
+    publish(&conns[server], "s.1", "", 25000, 10);
+    run(700 * MS);
+    sim_server_stall(servers[0], SIM_STALL_NONE);
+    check_stored(25000);
+}
+
+static void messages_in_flight_do_not_overflow_a_stream(void)
+{
+    add_server(STORE(SMALL_BUFFER) HUB(1));
+    add_server(SITE(1));
+    create_stream();
+    check_backlog(1);
+    add_cluster("");
+    check_backlog(1);
+}
+
+static void an_mqtt_client_is_paced(void)
+{
+    add_server(STORE(SMALL_BUFFER) "mqtt { listen: \"10.0.0.1:1883\" }\n");
+    create_stream();
+    struct sim_client *c = sim_peer_new(servers[0], 1883);
+    sim_client_put(c, SLICE_LIT("\x10\x0d\0\4MQTT\4\2\0\0\0\1d"));
+    run(2 * SECOND);
+    sim_server_stall(servers[0], SIM_STALL_ALL);
+    for (int i = 0; i < 25000; i++)
+        sim_client_put(c, SLICE_LIT("\x30\6\0\3s/1x"));
+    run(2 * SECOND);
+    sim_server_stall(servers[0], SIM_STALL_NONE);
+    check_stored(25000);
+}
+
+/* Only the server of the second stream stands still. */
+static void a_republish_passes_the_pace_on(void)
+{
+    add_cluster("");
+    create(1, "FIRST",
+           "'subjects':['in.>'],'storage':'memory','placement':{'tags':['there']},'republish':{'src':'in.>','"
+           "dest':'s.>'}");
+    sim_server_stall(servers[0], SIM_STALL_ALL);
+    for (int i = 0; i < 250; i++) {
+        publish(&conns[1], "in.1", "", 100, 10);
+        run(12 * MS);
+    }
+    sim_server_stall(servers[0], SIM_STALL_NONE);
+    check_stored(25000);
+}
+
 static const struct unit_test tests[] = {
     UNIT_TEST(a_client_of_the_same_server_is_paced),
     UNIT_TEST(a_route_carries_the_pace),
     UNIT_TEST(a_pace_is_passed_on_to_a_leaf_node),
     UNIT_TEST(a_pace_follows_a_mapping_at_the_hub),
     UNIT_TEST(a_gateway_carries_the_pace),
+    UNIT_TEST(messages_in_flight_do_not_overflow_a_stream),
+    UNIT_TEST(an_mqtt_client_is_paced),
+    UNIT_TEST(a_republish_passes_the_pace_on),
     UNIT_TEST(a_stuck_stream_stops_holding_its_publishers),
     UNIT_TEST(an_upload_does_not_fill_a_link),
     UNIT_TEST(a_leaf_node_cannot_stop_the_publishers_of_its_hub),

@@ -9,6 +9,7 @@
 #include "sim/sim_bytes.h"
 #include "sim/sim_conn.h"
 #include "sim/sim_disk.h"
+#include "sim/sim_env.h"
 #include "unit.h"
 
 #include <stdarg.h>
@@ -359,6 +360,9 @@ static void the_configuration_ages(void)
     begin(1);
     struct options *options = (struct options *)(uintptr_t)sim_server_core(rig.servers[0])->options;
     options->tls_not_after = SIM_EPOCH_NS / RIG_SECOND + 100;
+    options->tls_renewal_expiry = options->tls_not_after;
+    options->tls_renew_by = options->tls_not_after - 50;
+    CU_ASSERT_FALSE(lists(0, PROBLEM_CERTIFICATE_EXPIRING));
     warns(0, PROBLEM_CERTIFICATE_EXPIRING, "expires soon");
     wait_seconds(100);
     warns(0, PROBLEM_CERTIFICATE_EXPIRED, "has expired");
@@ -648,6 +652,143 @@ static void many_consumers_are_unread(void)
 
 /* ---- every row ---- */
 
+/* ---- refusals and delays that recur ---- */
+
+/* Repeats an action every four seconds. A single time must raise nothing. */
+static void recurs(enum problem p, void (*action)(void), const char *names)
+{
+    action();
+    wait_seconds(problem_table[p].lasts + 20);
+    CU_ASSERT_EQUAL(count_lines("Problem %s", problem_table[p].name), 0);
+    for (int i = 0; i < 15; i++) {
+        action();
+        wait_seconds(4);
+    }
+    warns(0, p, names);
+    clears(0, p);
+}
+
+static void fail_an_accept(void)
+{
+    sim_env_fail_accepts(sim_server_env(rig.servers[0]), 1, -EMFILE);
+    sim_client_close(sim_client_new(rig.servers[0], true));
+}
+
+static void try_to_log_in(void)
+{
+    struct sim_client *c = sim_client_new(rig.servers[0], false);
+    sim_client_send(c, "CONNECT {\"verbose\":false,\"user\":\"b\",\"pass\":\"b\"}\r\nPING\r\n");
+    rig_run(&rig, 3 * RIG_SECOND);
+    sim_client_close(c);
+}
+
+static void exceed_the_connections(void)
+{
+    struct sim_client *first = sim_client_new(rig.servers[0], false);
+    sim_client_send(first, "CONNECT {\"verbose\":false,\"user\":\"b\",\"pass\":\"b\"}\r\n");
+    sim_client_sync(first);
+    try_to_log_in();
+    sim_client_close(first);
+}
+
+static void logins_fail(void)
+{
+    begin(1);
+    recurs(PROBLEM_CONNECTIONS_REFUSED, fail_an_accept, "cannot accept connections: Too many open files");
+    start_alone(
+        "accounts { SYS { users: [{user: s, password: s}] }, A { users: [{user: a, password: a}] } }\n"
+        "authorization { auth_callout { account: A, auth_users: [a, s],"
+        " issuer: ABJHLOVMPA4CI6R5KLNGOB4GSLNIY7IOUPAJC4YFNDLQVIOBYQGUWVLA } }");
+    recurs(PROBLEM_AUTH_CALLOUT_FAILING, try_to_log_in, "logins have timed out");
+    start_alone("accounts { SYS { users: [{user: s, password: s}] }, A { users: [{user: a, password: a}] },"
+                " B { limits { max_connections: 1 }, users: [{user: b, password: b}] } }");
+    recurs(PROBLEM_REQUESTS_REFUSED, exceed_the_connections, "'B' (logins exceed its max_connections)");
+    end();
+}
+
+static void add_a_second_consumer(void)
+{
+    CU_ASSERT(
+        rig_expect(&rig, 0, "$JS.API.CONSUMER.CREATE.S", "{\"stream_name\":\"S\",\"config\":{}}", "10026"));
+}
+
+static void publish_too_much(void)
+{
+    char body[3001] = {0};
+    memset(body, 'x', sizeof body - 1);
+    CU_ASSERT(rig_expect(&rig, 0, "s.0", body, "maximum bytes exceeded"));
+}
+
+static void limits_refuse_requests(void)
+{
+    begin(1);
+    NEED(create("\"max_consumers\":1,\"max_bytes\":4000,\"discard\":\"new\"") &&
+         rig_publish(&rig, 0, 1, 1, 1, 2000));
+    add_consumer(EXPLICIT);
+    recurs(PROBLEM_REQUESTS_REFUSED, add_a_second_consumer, "'A' (new consumers exceed max_consumers)");
+    recurs(PROBLEM_STREAM_REFUSING, publish_too_much, "refuses messages that do not fit: 'A > S'");
+    end();
+}
+
+/* The stream makes progress all the time, so it is not stuck. */
+static void each_fsync_takes_seconds(void)
+{
+    begin(1);
+    NEED(create("\"storage\":\"file\""));
+    for (int i = 0; i < 12; i++) {
+        sim_server_stall(rig.servers[0], SIM_STALL_JOBS);
+        CU_ASSERT_STRING_EQUAL(rig_request(&rig, 0, false, "s.0", "x", 7 * RIG_SECOND), "");
+        sim_server_stall(rig.servers[0], SIM_STALL_NONE);
+        rig_run(&rig, 100 * RIG_MS);
+    }
+    warns(0, PROBLEM_STREAM_SLOW, "confirms messages late: 'A > S' (a publish has waited");
+    CU_ASSERT_EQUAL(count_lines("Problem stream_stuck"), 0);
+    clears(0, PROBLEM_STREAM_SLOW);
+    end();
+}
+
+static void a_buffer_overflows(void)
+{
+    begin_with(1, "max_buffered_msgs: 10");
+    NEED(create("\"storage\":\"file\""));
+    struct sim_client *c = rig_client(&rig, 0, false);
+    sim_server_stall(rig.servers[0], SIM_STALL_ALL);
+    for (int i = 0; i < 100; i++)
+        sim_client_send(c, "PUB s.0 1\r\nx\r\n");
+    rig_run(&rig, 7 * RIG_SECOND);
+    sim_server_stall(rig.servers[0], SIM_STALL_NONE);
+    warns(0, PROBLEM_MESSAGES_DROPPED, "its buffer was full: 'A > S' (messages dropped: ");
+    clears(0, PROBLEM_MESSAGES_DROPPED);
+    end();
+}
+
+static void jobs_use_up_their_deliveries(void)
+{
+    begin(1);
+    NEED(create("\"retention\":\"workqueue\"") && rig_publish(&rig, 0, 1, 3, 1, 20));
+    add_consumer(EXPLICIT ",\"max_deliver\":1,\"ack_wait\":1000000000");
+    start_idle_worker();
+    warns(0, PROBLEM_MESSAGES_EXHAUSTED, "'A > S > c' (3, of which the first is message 1)");
+    api("STREAM.PURGE.S", "");
+    clears(0, PROBLEM_MESSAGES_EXHAUSTED);
+    end();
+}
+
+static void an_account_loses_jetstream(void)
+{
+    begin(1);
+    NEED(create("\"storage\":\"file\""));
+    start_alone(
+        "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G }\n"
+        "accounts { SYS { users: [{user: s, password: s}] }, A { users: [{user: a, password: a}] } }");
+    raises(0, PROBLEM_JETSTREAM_DISABLED, "belongs to an account without JetStream: 'A > S'");
+    CU_ASSERT(health_has(0, "", "JetStream stream 'A \\u003e S' could not be recovered"));
+    NEED(rig_reload(&rig, 0));
+    clears(0, PROBLEM_JETSTREAM_DISABLED);
+    CU_ASSERT_EQUAL(count_lines("Problem stream_failed"), 0);
+    end();
+}
+
 /* A row has a case here, or a test with real processes that names it. */
 static const struct {
     void (*run)(void);
@@ -663,6 +804,14 @@ static const struct {
     [PROBLEM_HUB_UNREACHABLE] = {.run = links_are_down},
     [PROBLEM_LEAF_DROPS_REPLICATION] = {.file = "tests/cases/fabric/test_leaf_sizes.c"},
     [PROBLEM_GATEWAY_UNREACHABLE] = {.run = links_are_down},
+    [PROBLEM_CONNECTIONS_REFUSED] = {.run = logins_fail},
+    [PROBLEM_AUTH_CALLOUT_FAILING] = {.run = logins_fail},
+    [PROBLEM_REQUESTS_REFUSED] = {.run = logins_fail},
+    [PROBLEM_STREAM_REFUSING] = {.run = limits_refuse_requests},
+    [PROBLEM_STREAM_SLOW] = {.run = each_fsync_takes_seconds},
+    [PROBLEM_MESSAGES_DROPPED] = {.run = a_buffer_overflows},
+    [PROBLEM_MESSAGES_EXHAUSTED] = {.run = jobs_use_up_their_deliveries},
+    [PROBLEM_JETSTREAM_DISABLED] = {.run = an_account_loses_jetstream},
     [PROBLEM_PUBLISHES_REFUSED] = {.run = limits_are_reached},
     [PROBLEM_STORAGE_NEAR_LIMIT] = {.run = limits_are_reached},
     [PROBLEM_MEMORY_NEAR_LIMIT] = {.run = limits_are_reached},
@@ -863,6 +1012,81 @@ static void the_only_replica_loses_messages(void)
     end();
 }
 
+static void bounded_streams_are_no_problem(void)
+{
+    begin(1);
+    start_alone(
+        "jetstream { store_dir: \"/data\", max_mem: 1000000, max_file: 1000000 }\n"
+        "accounts { SYS { users: [{user: s, password: s}] },"
+        " A { jetstream { max_file: 1000000, max_mem: 1000000 }, users: [{user: a, password: a}] } }");
+    NEED(create("\"max_bytes\":910000"));
+    api("STREAM.CREATE.M", "{\"name\":\"M\",\"storage\":\"memory\",\"max_bytes\":980000}");
+    api("STREAM.CREATE.FREE", "{\"name\":\"FREE\"}");
+    fill("s.0", 120);
+    fill("M", 120);
+    fill("FREE", 1);
+    wait_seconds(30);
+    CU_ASSERT_EQUAL(count_lines("Problem "), 0);
+    fill("FREE", 8); /* A stream without a bound takes the rest. */
+    warns(0, PROBLEM_STORAGE_NEAR_LIMIT, "limit for file storage");
+    warns(0, PROBLEM_ACCOUNT_NEAR_LIMIT, "of its file storage");
+    end();
+}
+
+static void a_problem_is_silenced_for_one_stream_or_consumer(void)
+{
+    begin(1);
+    NEED(create("\"max_msgs\":1,\"discard\":\"new\",\"metadata\":{\"midge.silence\":\"stream_full\"}"));
+    NEED(rig_publish(&rig, 0, 1, 1, 1, 20));
+    add_consumer("\"durable_name\":\"c\",\"ack_policy\":\"all\",\"metadata\":{\"midge.silence\":\"message_"
+                 "stuck, consumer_unread\"}");
+    wait_seconds(120);
+    CU_ASSERT_EQUAL(count_lines("Problem "), 0);
+    api("CONSUMER.CREATE.S.d", "{\"stream_name\":\"S\",\"config\":{\"durable_name\":\"d\"}}");
+    warns(0, PROBLEM_CONSUMER_UNREAD, "1 consumer has messages that no client reads: 'A > S > d'");
+    update("\"max_msgs\":1,\"discard\":\"new\",\"metadata\":{\"midge.silence\":\"consumer_unread\"}");
+    clears(0, PROBLEM_CONSUMER_UNREAD);
+    warns(0, PROBLEM_STREAM_FULL, "'A > S'");
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.STREAM.CREATE.T",
+                         "{\"name\":\"T\",\"metadata\":{\"midge.silence\":\"stream_failed\"}}",
+                         "can be silenced"));
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.CREATE.S",
+                         "{\"stream_name\":\"S\",\"config\":{\"metadata\":{\"midge.silence\":\"unread\"}}}",
+                         "can be silenced"));
+    end();
+}
+
+static void an_offline_server_keeps_its_name_across_restarts(void)
+{
+    begin(3);
+    rig_stop(&rig, 2);
+    restart(0);
+    restart(1);
+    warns(0, PROBLEM_SERVER_OFFLINE, "Server s3 is offline.");
+    CU_ASSERT_EQUAL(count_lines("Server peer "), 0);
+    rig_start(&rig, 2);
+    end();
+}
+
+static void a_full_disk_is_one_problem_until_it_has_room(void)
+{
+    begin(3);
+    NEED(create("\"num_replicas\":3") && rig_lead(&rig, 0));
+    struct sim_disk *disk = sim_server_disk(rig.servers[2]);
+    sim_disk_fail(disk, (struct sim_disk_rule){.ops = SIM_OP(SIM_WRITE), .error = -ENOSPC});
+    sim_disk_limit(disk, sim_disk_used(disk), 0);
+    for (unsigned i = 1; i <= 30; i++) {
+        NEED(rig_publish(&rig, 0, i, i, 1, 20000));
+        wait_seconds(5);
+    }
+    raises(2, PROBLEM_STREAM_FAILED, "If the disk is full, free space");
+    CU_ASSERT_EQUAL(count_lines(" 3 Problem stream_failed"), 1);
+    sim_disk_heal(disk);
+    sim_disk_limit(disk, 0, 0);
+    clears(2, PROBLEM_STREAM_FAILED);
+    end();
+}
+
 /* A user sees only the problems of its account. */
 static void other_accounts_stay_hidden(void)
 {
@@ -897,6 +1121,10 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_second_attempt_with_progress_is_no_problem),
     UNIT_TEST(the_paused_consumer_of_a_source_is_explained),
     UNIT_TEST(the_only_replica_loses_messages),
+    UNIT_TEST(bounded_streams_are_no_problem),
+    UNIT_TEST(a_problem_is_silenced_for_one_stream_or_consumer),
+    UNIT_TEST(an_offline_server_keeps_its_name_across_restarts),
+    UNIT_TEST(a_full_disk_is_one_problem_until_it_has_room),
     UNIT_TEST(other_accounts_stay_hidden),
 };
 UNIT_MAIN("problems", tests)

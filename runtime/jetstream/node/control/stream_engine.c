@@ -23,7 +23,10 @@ static void send_republished(void *ctx, const struct stream_message *m)
     const uint64_t withheld = h->shard->delivery->kept_from_api;
     if (mqtt_copy_is_announced(m->hdr))
         mqtt_warn(h->shard->delivery->host, h->account, MQTT_WARN_REPUBLISH, m->subject);
+    struct pacing *pacing = &h->shard->delivery->pacing;
+    pacing->pause = 0;
     send_message(ctx, m);
+    js_ingest_note_republish(h, pacing->pause);
     if (h->shard->delivery->kept_from_api != withheld)
         h->withheld_at = js_shard_now(h->shard);
 }

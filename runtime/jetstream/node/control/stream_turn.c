@@ -3,6 +3,7 @@
 #include "jetstream/node/consumers/consumer_replica.h"
 #include "jetstream/node/control/control.h"
 #include "jetstream/node/hosted/hosted.h"
+#include "jetstream/node/hosted/hosted_problems.h"
 #include "jetstream/stream/headers.h"
 #include "jetstream/stream/loss.h"
 #include "jetstream/stream/owed.h"
@@ -58,6 +59,8 @@ void hosted_stream_run(struct hosted_stream *h)
         reply_for_consumers(h);
     js_confirm_turn(h);
     storage_unplug(h->shard->host.port);
+    if (h->latency.began != 0)
+        hosted_latency_check(h);
     hosted_queues_turn(h, now);
     hosted_checkpoint_turn(h, now);
     if (hosted_stream_leads(h))

@@ -4,6 +4,7 @@
  *   hosted_source.c      mirrors and sources              quota.c        limits on bytes
  *   hosted_checkpoint.c  ids.db, sched.db, sources.db     redrive.c      redriven messages
  *   hosted_mqtt.c        the queues of MQTT sessions      plain_data.c   warnings of readable data
+ *   hosted_latency.c     the time until an ack
  *
  * Owner thread: the stream's loop, unless a comment names another. */
 #ifndef JETSTREAM_NODE_HOSTED_H
@@ -44,6 +45,8 @@ void js_ingest_dequeued(struct hosted_stream *, const struct internal_msg *);
 /* Returns true if the memory limit allows the leader no more proposals in flight. Publishes then stay queued.
  */
 bool js_ingest_awaits_commits(const struct hosted_stream *);
+/* Records what the receivers of a republished message have charged for it (delivery/pacing.h), in ns. */
+void js_ingest_note_republish(struct hosted_stream *, int64_t cost);
 
 /* ==== ingest.c: adds a stream's event to a message trace (docs/spec/jetstream-semantics.md, section 20).
  *

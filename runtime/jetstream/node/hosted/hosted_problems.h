@@ -14,4 +14,9 @@ void hosted_source_find_problems(const struct hosted_stream *, struct finding ab
 /* Reports on the queues of MQTT sessions, if the stream has them. */
 void hosted_queues_find_problems(const struct hosted_stream *, const struct finding_sink *);
 
+/* Begins to time the newest unconfirmed publish of a leader, unless one is being timed. */
+void hosted_latency_begin(struct hosted_stream *);
+/* Enters the result in hosted_stream.latency once that publish is confirmed. Each turn calls it meanwhile. */
+void hosted_latency_check(struct hosted_stream *);
+
 #endif

@@ -59,7 +59,18 @@ struct hosted_ingest {
     atomic_bool confirms_mqtt;             /* MQTT publishers wait for its PubAck */
     _Atomic size_t waiting, waiting_bytes; /* the publishes in the stream's `box` */
     _Atomic int64_t moved_at;              /* when one of them last left it, or entered it empty */
-    struct msg_trace_part *traced;         /* of the message that is being published */
+    _Atomic uint64_t dropped;              /* publishes for which the box had no room */
+    /* What the receivers of its republished messages have last charged for one, and until when that holds. */
+    _Atomic int64_t republish_cost, republish_cost_until;
+    struct msg_trace_part *traced; /* of the message that is being published */
+};
+
+/* Times the confirmation of one publish for each scan of problems (view_streams.c). */
+struct hosted_latency {
+    int64_t began;  /* monotonic; 0: no publish is being timed */
+    uint64_t goal;  /* the stream's progress (stream/service.h) that confirms the publish */
+    uint64_t late;  /* the timed publishes that were late */
+    int64_t waited; /* the time of the last of those */
 };
 
 /* What the stream's replica shows of itself. Any loop may read the atomic fields.
@@ -156,6 +167,7 @@ struct hosted_stream {
         int64_t due;
         uint64_t written;
     } checkpoint;
+    struct hosted_latency latency;
     int64_t withheld_at;          /* monotonic: when a republished message was last kept from the API; or 0 */
     struct hosted_source *source; /* NULL unless it runs a mirror or sources here */
     struct hosted_queues *queues; /* NULL unless it is $MQTT_msgs; hosted_mqtt.c */

@@ -8,7 +8,7 @@
 
 /* The pace of publishers (delivery/pacing.h) follows the queue's fill, in thousandths. At PACED_FROM it would
  * fill an empty queue in FASTEST_FILL, and each further PACE_STEP halves that speed. */
-enum { FULL = 1000, PACED_FROM = 250, PACE_STEP = 40, FILL_IF_MEMORY_SHORT = 600 };
+enum { FULL = 1000, PACED_FROM = 250, PACE_STEP = 40, FILL_IF_MEMORY_SHORT = 600, URGENT_FROM = 800 };
 #define FASTEST_FILL (32 * NS_PER_MS)
 /* After this time without progress the publishes have timed out anyway, and a pace would only hold up their
  * clients' other work. */
@@ -28,6 +28,7 @@ static void refuse(struct hosted_stream *h, struct delivery *d, const struct mes
     struct origin own = {.from = FROM_INTERNAL};
     const struct stream_message answer = stream_overload_reply(slice_str(h->name), text);
     struct message out = {.subject = m->reply, .hdr = answer.hdr, .data = answer.data};
+    atomic_fetch_add_explicit(&h->ingest.dropped, 1, memory_order_relaxed);
     log_limited_key(
         h->shard->node->options.log, LOG_WRN, slice_str(h->name),
         "Dropping messages due to excessive stream ingest rate on '%.*s' > '%s': IPQ %s limit reached",
@@ -40,7 +41,7 @@ static void refuse(struct hosted_stream *h, struct delivery *d, const struct mes
     msg_trace_resume(d, trace);
 }
 
-/* Into its box. The stream's part of a trace ends here when there is no room. */
+/* Queues the message in the stream's box. If that has no room, it ends the stream's part of the trace. */
 static bool post(struct hosted_stream *h, struct delivery *d, struct origin *from, struct message *m)
 {
     m->traced = d->trace != NULL ? msg_trace_part_new(d->trace) : NULL;
@@ -66,6 +67,23 @@ static int64_t share_of(int64_t time, int64_t parts)
     return time / parts < PACING_PAUSE_MAX ? time / parts : PACING_PAUSE_MAX;
 }
 
+void js_ingest_note_republish(struct hosted_stream *h, int64_t cost)
+{
+    /* A cost that circles among streams which republish to each other must fade. */
+    atomic_store_explicit(&h->ingest.republish_cost, cost - cost / 8 - (cost > 0), memory_order_relaxed);
+    atomic_store_explicit(&h->ingest.republish_cost_until, h->shard->loop->now + PACING_PAUSE_MAX,
+                          memory_order_relaxed);
+}
+
+/* Charges the publisher for what the receivers of the republished messages have charged the stream. */
+static void pace_for_republish(struct hosted_stream *h, struct delivery *d, size_t count)
+{
+    int64_t cost = atomic_load_explicit(&h->ingest.republish_cost, memory_order_relaxed);
+    if (cost > 0 &&
+        d->loop->now <= atomic_load_explicit(&h->ingest.republish_cost_until, memory_order_relaxed))
+        pacing_charge(&d->pacing, (struct pace){cost, 0}, sub_subject(d->served), count, 0);
+}
+
 /* Charges the publisher for messages that it adds to the queue. */
 static void pace(struct hosted_stream *h, struct delivery *d, size_t count, size_t size)
 {
@@ -86,10 +104,12 @@ static void pace(struct hosted_stream *h, struct delivery *d, size_t count, size
     int64_t time = FASTEST_FILL << (((fill < FULL ? fill : FULL) - PACED_FROM) / PACE_STEP);
     const struct pace pace = {share_of(time, (int64_t)o->max_buffered_msgs), share_of(time * 1024, room)};
     pacing_charge(&d->pacing, pace, sub_subject(d->served), count, size);
+    d->pacing.is_urgent = fill >= URGENT_FROM;
 }
 
 static void count(struct hosted_stream *h, struct delivery *d, size_t msgs, size_t size)
 {
+    pace_for_republish(h, d, msgs);
     pace(h, d, msgs, size);
     if (atomic_fetch_add_explicit(&h->ingest.waiting, msgs, memory_order_relaxed) == 0)
         atomic_store_explicit(&h->ingest.moved_at, d->loop->now, memory_order_relaxed);

@@ -27,7 +27,8 @@ static void put_page_row(FILE *out, const struct problem_row *r)
     static const char *const probes[] = {"", "", "fails if named", "fails"};
     fprintf(out, "| `%s` | %s | %s", r->name, problem_severity_name(r->severity), r->condition);
     if (r->delay > 0)
-        put_duration(out, " It begins after ", r->delay, ".");
+        put_duration(out, r->lasts > 0 ? " It begins when that has recurred for " : " It begins after ",
+                     r->delay, ".");
     if (r->lasts > 0)
         put_duration(out, " It ends ", r->lasts, " after the last time.");
     fprintf(out, " | %s", r->advice);
@@ -168,7 +169,7 @@ static void test_rows_are_complete(void)
         CU_ASSERT_EQUAL(problem_named(slice_str(r->name)), (enum problem)p);
         CU_ASSERT_EQUAL(r->several != NULL, r->scope >= PROBLEM_OF_ACCOUNT || r->scope == PROBLEM_OF_PEER);
         CU_ASSERT(isupper((unsigned char)r->advice[0]) && strpbrk(r->advice, "\"|\\") == NULL);
-        CU_ASSERT(r->lasts == 0 || r->delay == 0); /* Each event would restart the delay. */
+        CU_ASSERT(r->lasts == 0 || r->delay < r->lasts); /* Each event would restart the delay. */
     }
 }
 
