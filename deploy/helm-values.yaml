@@ -9,9 +9,8 @@ config:
       pvc:
         size: 10Gi
   merge:
-    # A user with permissions cannot make JetStream or a responder publish where that user may not. The Go server lacks this key.
-    hardening:
-      check_targets: true
+    # Turns on the safer behaviours of that release: see docs/safe-defaults.md. The Go server lacks this key.
+    safe_defaults: "0.6.0"
     # `midge cluster` needs this user. Clients without credentials use the default account.
     accounts:
       $SYS:

@@ -400,6 +400,20 @@ static int start(struct program *p)
     return serve(p, o);
 }
 
+static void print_safe_defaults(const struct options *o, bool advises)
+{
+    const char *key, *newer = options_newer_safe_defaults(o);
+    bool on;
+    for (size_t i = 0; (key = options_safe_default(o, i, &on)) != NULL; i++)
+        fprintf(stderr, "nats-server: safe_defaults %.*s %s %s%s\n", LOG_SLICE(o->safe_defaults),
+                on ? "sets" : "would set", key, on ? "" : ", but the file turns it off");
+    if (advises && newer != NULL)
+        fprintf(stderr,
+                "nats-server: advice: some safer behaviours are off for compatibility: set safe_defaults: "
+                "\"%s\"\n",
+                newer);
+}
+
 static int check(struct program *p)
 {
     struct options *o = load(p, true);
@@ -412,6 +426,7 @@ static int check(struct program *p)
         options_free(o);
         return 1;
     }
+    print_safe_defaults(o, p->flags.values[FLAG_ADVICE].on);
     for (size_t i = 0; (wrong = options_advice(o, i)) != NULL; i++)
         fprintf(stderr, "nats-server: warning: %s\n", wrong);
     for (size_t i = 0; p->flags.values[FLAG_ADVICE].on && (wrong = options_hints(o, i)) != NULL; i++)

@@ -401,6 +401,7 @@ struct options {
     const struct callout_config *callout; /* auth_callout; NULL: none */
     const struct oidc_config *oidc;       /* account/oidc/config.h; NULL: none */
     bool has_default_permissions;         /* in any block */
+    slice safe_defaults;                  /* a release; empty: none */
     struct hardening hardening;
     struct opt_list
         dead_letter_subjects; /* pairs of an account and a pattern, which may be empty; none: all */
@@ -446,6 +447,11 @@ const char *options_check(const struct options *o);
 const char *options_advice(const struct options *o, size_t i);
 /* Returns in the same way what else could be hardened. Only --advice prints it. */
 const char *options_hints(const struct options *o, size_t i);
+/* Returns the path of the i-th key that `safe_defaults` sets, or NULL after the last one. `on` is false if
+ * the file overrides that key. */
+const char *options_safe_default(const struct options *o, size_t i, bool *on);
+/* Returns the latest value of `safe_defaults`, or NULL if the options have it. */
+const char *options_newer_safe_defaults(const struct options *o);
 
 /* Returns whether the WebSocket port admits a peer whose certificate this block, which may be NULL, refuses.
  */

@@ -152,6 +152,9 @@ struct permissions_config *opt_read_permissions(struct opt_reader *r, const stru
 void opt_add_users(struct opt_reader *r, const struct opt_users *users, slice account,
                    const struct permissions_config *defaults, const struct cfg_value *at);
 
+/* options_safe_defaults.c: the setter. It must run before those of the keys that it sets. */
+bool opt_read_safe_defaults(struct opt_reader *r, void *into, const struct cfg_entry *e);
+
 /* options_hardening.c: the setters of its keys, and a part of options_check. */
 bool opt_read_hardening(struct opt_reader *r, void *into, const struct cfg_entry *e);
 bool opt_read_proxy_senders(struct opt_reader *r, void *into, const struct cfg_entry *e);

@@ -329,6 +329,9 @@ static const struct opt_key keys[] = {
             OPT_REACH(OPT_LIVE, OPT_UNRELATED),
             "midge only. For each account, the list of subjects that its [dead "
             "letters](ordering.md#permissions-and-loops) may have."),
+    OPT_KEY("safe_defaults", OPT_SET("release", opt_read_safe_defaults), OPT_NONE, OPT_PARTLY,
+            "midge only. `\"0.6.0\"` turns on [that release's safer behaviours](safe-defaults.md). A key in "
+            "the file overrides it."),
     OPT_KEY("hardening", OPT_BLOCK("block", opt_read_hardening, opt_hardening_block), OPT_NONE, OPT_PARTLY,
             "midge only. [Closes ways past a guard](security.md#a-hardened-server) that the Go server leaves "
             "open."),
@@ -496,14 +499,23 @@ static void read_system_account(struct opt_reader *r, const struct cfg_map *root
 }
 
 /* A conversion error ends its own key only. */
-void opt_read_server(struct opt_reader *r, const struct cfg_map *root)
+/* Reads either `safe_defaults` or all other entries. An error ends only its own entry. */
+static void read_entries(struct opt_reader *r, const struct cfg_map *root, bool defaults)
 {
-    read_system_account(r, root);
+    const int defaults_key = opt_key_index(&opt_server_block, SLICE_LIT("safe_defaults"));
     for (const struct cfg_entry *e = root->first; e != NULL; e = e->next) {
         struct cfg_entry one = {.key = e->key, .value = e->value};
         struct cfg_map single = {.first = &one, .last = &one, .count = 1};
-        opt_read_block(r, &opt_server_block, r->o, &single, NULL);
+        if ((opt_key_index(&opt_server_block, e->key) == defaults_key) == defaults)
+            opt_read_block(r, &opt_server_block, r->o, &single, NULL);
     }
+}
+
+void opt_read_server(struct opt_reader *r, const struct cfg_map *root)
+{
+    read_system_account(r, root);
+    read_entries(r, root, true);
+    read_entries(r, root, false);
     opt_check_callout(r);
     opt_check_oidc(r);
 }

@@ -29,6 +29,7 @@ async function startServers() {
     for (const [i, port] of routes.entries()) {
         const mqttPort = await freePort();
         peers.push(Object.assign(await startMonitored(`server_name: s${i}
+            safe_defaults: "0.6.0"
             log_format: json
             jetstream { max_file_store: 1GB, max_memory_store: 64MB }
             cluster { name: C, listen: "127.0.0.1:${port}", routes: ${urls} }

@@ -36,6 +36,7 @@ PAGES: dict[str, tuple[str, ...]] = {
     "docs/pipeline.md": (),
     "docs/mqtt-websocket.md": ("mosquitto_pub", "mosquitto_sub"),
     "docs/tiered-storage.md": (),
+    "docs/safe-defaults.md": (),
     "docs/security.md": (),
     "docs/oidc.md": ("openssl",),
     "docs/monitoring.md": ("curl",),

@@ -37,7 +37,7 @@ static const char *example(bool hardened)
         replaced(token_format("HASH: p%.*s", (int)strcspn(at, "`"), at), "127.0.0.1:", "10.0.0.1:");
     if (hardened)
         return text;
-    text = replaced(replaced(text, ": true\n", ": false\n"), "proxy_protocol_from", "#");
+    text = replaced(replaced(text, "safe_defaults", "#"), "proxy_protocol_from", "#");
     return replaced(text, "dead_letter_subjects", "#");
 }
 
@@ -190,7 +190,7 @@ static void test_targets_keep_to_the_publish_list(void)
         {"$JS.API.STREAM.CREATE.S", "", "", "{\"mirror\":{\"external\":{\"api\":\"$JS.API\"}}}", true},
     };
     for (int hardened = 0; hardened < 2; hardened++) {
-        start(replaced(example(hardened), "check_reads", "#"));
+        start(token_format("%s\nhardening { check_reads: false }", example(hardened)));
         struct sim_client *shop = log_in("shop");
         for (size_t i = 0; i < COUNT(rows); i++)
             CU_ASSERT_EQUAL(

@@ -17,6 +17,7 @@ const LOGINS = {
 // The rows that are not drawn, with the reason.
 const NOT_DRAWN = {
     'Top level syslog': 'A test cannot own the socket of the local syslog. remote_syslog takes the same path.',
+    'Top level safe_defaults': 'It only sets other keys, some of which need a restart.',
     'ocsp urls': 'It is always an error.',
     'mqtt consumer_replicas': 'It has no effect.',
     'jetstream confirm_change': 'Only a start reads it.',

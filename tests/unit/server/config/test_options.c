@@ -721,7 +721,44 @@ static void test_compression(void)
     }
 }
 
+static void test_safe_defaults(void)
+{
+    static char page[1 << 15];
+    const char *key;
+    bool on;
+    struct loaded l =
+        load_text("hardening { map_wills: false }\nSafe_Defaults: 0.6.0\njetstream {}\nmqtt { port: 1 }");
+    CU_ASSERT_PTR_NOT_NULL_FATAL(l.o);
+    CU_ASSERT_TRUE(l.o->hardening.check_targets && l.o->jetstream.pin_settings && !l.o->hardening.map_wills);
+    CU_ASSERT_PTR_NULL(options_newer_safe_defaults(l.o));
+    config_folder_leave(&folder);
+    FILE *f = fopen("docs/safe-defaults.md", "r");
+    config_folder_enter(&folder);
+    CU_ASSERT_PTR_NOT_NULL_FATAL(f);
+    page[fread(page, 1, sizeof page - 1, f)] = '\0';
+    fclose(f);
+    for (size_t i = 0; (key = options_safe_default(l.o, i, &on)) != NULL; i++) {
+        CU_ASSERT_EQUAL(on, strcmp(key, "hardening.map_wills") != 0);
+        CU_ASSERT_PTR_NOT_NULL(strstr(page, (const char *)arena_printf(l.arena, "`%s`", key).ptr));
+    }
+    done(&l);
+
+    l = load_text("safe_defaults: \"9.9.9\"");
+    CU_ASSERT_PTR_NULL(l.o);
+    done(&l);
+    l = load_text("safe_defaults: true");
+    CU_ASSERT_PTR_NULL(l.o);
+    done(&l);
+    l = load_text("safe_defaults: 4333, port: $safe_defaults");
+    CU_ASSERT_PTR_NOT_NULL_FATAL(l.o);
+    CU_ASSERT_PTR_NULL(options_safe_default(l.o, 0, &on));
+    CU_ASSERT_FALSE(l.o->hardening.check_targets);
+    CU_ASSERT_STRING_EQUAL(options_newer_safe_defaults(l.o), "0.6.0");
+    done(&l);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(test_safe_defaults),
     UNIT_TEST(test_listener_timeout),
     UNIT_TEST(test_compression),
     UNIT_TEST(test_general),
