@@ -493,6 +493,7 @@ static bool make_loops(struct server *s, char *err)
     struct net_loops_config config = {.count = s->config.loops,
                                       .epochs = &s->epochs,
                                       .loop_start = loop_start,
+                                      .name = "net",
                                       .loop_stop = loop_stop,
                                       .ctx = s,
                                       .abort_on_blocking = CHECKED_BUILD || s->config.env->one_thread};
@@ -564,6 +565,7 @@ bool server_open_jetstream(struct server *s, char *err)
     const struct net_loops_config config = {.count = worker_count(s),
                                             .epochs = &s->epochs,
                                             .loop_start = loop_start,
+                                            .name = "js",
                                             .loop_stop = worker_stop,
                                             .ctx = s,
                                             .served = s->host.loops};

@@ -1,6 +1,7 @@
 #include "base/log_queue_private.h"
 
 #include "base/c_locale.h"
+#include "base/thread_name.h"
 
 #include <pthread.h>
 #include <stdio.h>
@@ -71,6 +72,7 @@ static void report_dropped(struct log_queue *q, const struct item *item)
 static void *serve(void *ctx)
 {
     use_c_locale();
+    thread_set_name("midge-log");
     struct log_queue *q = ctx;
     pthread_mutex_lock(&q->lock);
     while (q->first != NULL || !q->stopping) {

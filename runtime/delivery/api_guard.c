@@ -9,7 +9,8 @@
 
 enum {
     STEPS_MAX = 256, /* subjects that one search looks at; a longer search counts as leading to the API */
-    LOGGED_MAX = 200 /* bytes of a subject */
+    IMPORTS_COMPARED = 8, /* With more, a match in the sublist is cheaper. */
+    LOGGED_MAX = 200      /* bytes of a subject */
 };
 
 static bool starts_with_any(slice subject, const char *const *prefixes)
@@ -94,8 +95,26 @@ static bool stays_away(struct arrival *at, const struct share *share, slice subj
                      : mapped_stays_away(at, subject);
 }
 
+/* Returns true if the first byte shows that neither the API, a mapping nor an import takes the subject. */
+static bool is_plainly_local(const struct share *share, slice subject)
+{
+    if (subject.len == 0 || subject.ptr[0] == '$' || subject.ptr[0] == '*' || subject.ptr[0] == '>' ||
+        slice_starts(subject, SLICE_LIT("_GR_.")))
+        return false;
+    if (share != NULL && (share->mappings != NULL || share->service_count > IMPORTS_COMPARED))
+        return false;
+    for (size_t i = 0; share != NULL && i < share->service_count; i++) {
+        uint8_t first = share->services[i].local.ptr[0];
+        if (first == subject.ptr[0] || first == '*' || first == '>')
+            return false;
+    }
+    return true;
+}
+
 bool api_guard_follow(struct delivery *d, struct account *a, slice subject)
 {
+    if (is_plainly_local(account_share(a), subject))
+        return false;
     unsigned budget = STEPS_MAX;
     subject = reply_prefix_strip(subject);
     /* The server's own replies are not mapped, so a mapping away from the API excuses nothing. */

@@ -20,14 +20,30 @@ static bool same_letters(slice text, const char *want)
     return text.len == strlen(want) && strncasecmp((const char *)text.ptr, want, text.len) == 0;
 }
 
+/* Few headers have a capital D, so a search for that of "Dest" takes fewer steps than one for each line. */
+static bool has_trace_dest(slice hdr)
+{
+    const slice line = SLICE_LIT("\n" MSG_TRACE_DEST);
+    const size_t offset = line.len - (sizeof "Dest" - 1);
+    const uint8_t *d;
+    for (size_t at = offset; at < hdr.len && (d = memchr(hdr.ptr + at, 'D', hdr.len - at)) != NULL; at++) {
+        at = (size_t)(d - hdr.ptr);
+        if (slice_starts(slice_from(hdr, at - offset), line))
+            return true;
+    }
+    return false;
+}
+
 bool msg_trace_may_be_requested(slice hdr, bool external)
 {
+    if (!external)
+        return has_trace_dest(hdr);
     slice rest = hdr;
     const uint8_t *eol;
     while ((eol = memchr(rest.ptr, '\n', rest.len)) != NULL) {
         rest = slice_from(rest, (size_t)(eol + 1 - rest.ptr));
         if (slice_starts(rest, SLICE_LIT(MSG_TRACE_DEST)) ||
-            (external && rest.len > 11 && same_letters(slice_first(rest, 11), "traceparent")))
+            (rest.len > 11 && same_letters(slice_first(rest, 11), "traceparent")))
             return true;
         if (rest.len == 0)
             break;

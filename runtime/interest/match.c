@@ -623,7 +623,8 @@ int sublist_match(struct sublist *sl, slice subject, struct sublist_scratch *sc,
 static inline bool has_literal(const struct sublist *sl, slice subject)
 {
     struct dirhash_pos pos;
-    return sublist_literal(sl, subject, sublist_hash(sl, subject), &pos) != 0;
+    return sublist_may_have_literal(sl, subject) &&
+           sublist_literal(sl, subject, sublist_hash(sl, subject), &pos) != 0;
 }
 
 /* The result and the description of its subjects come from one walk, so no concurrent change divides them. */

@@ -144,6 +144,7 @@ static bool insert_literal(struct sublist *sl, struct epoch_reader *r, struct su
     struct dirhash_pos pos;
     uint64_t hash = s->link.at.hash;
     uint64_t old = sublist_literal(sl, sub_subject(s), hash, &pos), word = old;
+    atomic_fetch_or(&sl->literal_lengths, sublist_length_bit(sub_subject(s)));
     if (old == 0 && !dirhash_reserve(&sl->literals, r, hash))
         return false;
     if (!word_add(&word, s, sl->seed, r, change))
@@ -205,6 +206,8 @@ static void remove_literal(struct sublist *sl, struct epoch_reader *r, struct su
     word_remove(&word, s, r, change);
     if (word == 0) {
         dirhash_remove(&sl->literals, r, &pos, hash);
+        if (sl->literals.count == 0)
+            atomic_store(&sl->literal_lengths, 0);
         word_retire(old, r);
     }
 }

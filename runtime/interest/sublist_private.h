@@ -36,6 +36,8 @@ struct sublist {
     uint64_t id;
     uint64_t seed;
     struct dirhash literals; /* words by whole subject */
+    /* The bits (sublist_length_bit) of the literals' lengths. A bit stays set until no literal is left. */
+    _Atomic uint64_t literal_lengths;
     struct tree patterns;
     _Atomic uint64_t pattern_subs; /* subscriptions in the tree */
     /* How often a pattern came or went whose first token is literal (by stripe), or a wildcard. A list of
@@ -76,6 +78,18 @@ static inline uint64_t sublist_hash(const struct sublist *sl, slice subject)
 static inline void add_relaxed(_Atomic uint64_t *n, uint64_t add)
 {
     atomic_store_explicit(n, atomic_load_explicit(n, memory_order_relaxed) + add, memory_order_relaxed);
+}
+
+static inline uint64_t sublist_length_bit(slice subject)
+{
+    return UINT64_C(1) << (subject.len % 64);
+}
+
+/* Returns false if no literal has the subject's length, which saves hashing it. */
+static inline bool sublist_may_have_literal(const struct sublist *sl, slice subject)
+{
+    return (atomic_load_explicit(&sl->literal_lengths, memory_order_acquire) & sublist_length_bit(subject)) !=
+           0;
 }
 
 /* The word of a literal subject, 0 when there is none; *pos stands on it. */

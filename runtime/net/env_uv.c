@@ -1,6 +1,7 @@
 #include "net/env_uv.h"
 
 #include "base/c_locale.h"
+#include "base/thread_name.h"
 #include "base/blocking.h"
 #include "base/container_of.h"
 #include "net/busy_poll.h"
@@ -691,6 +692,7 @@ static void aside_work(void *ctx)
 {
     use_c_locale();
     struct real_aside *a = ctx;
+    thread_set_name("midge-aside");
     (void)!nice(YIELDS_NICE); /* of this thread; refused: it runs as others do */
     a->job.work(a->job.ctx);
     uv_async_send(&a->back);
@@ -917,9 +919,9 @@ struct env *env_uv_new(void)
     struct real_env *e = calloc(1, sizeof *e);
     if (e == NULL)
         return NULL;
-    e->compute.pool = job_pool_new(COMPUTE_THREADS);
-    e->disk.pool = job_pool_new(DISK_THREADS);
-    e->waits.pool = job_pool_new(WAITS_MAX);
+    e->compute.pool = job_pool_new("midge-compute", COMPUTE_THREADS);
+    e->disk.pool = job_pool_new("midge-disk", DISK_THREADS);
+    e->waits.pool = job_pool_new("midge-wait", WAITS_MAX);
     e->base.disk = e->descriptors = descriptors_new(disk_posix(), descriptors_for_files());
     if (e->compute.pool == NULL || e->disk.pool == NULL || e->waits.pool == NULL || e->base.disk == NULL) {
         env_uv_free(&e->base);

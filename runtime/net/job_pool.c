@@ -1,6 +1,7 @@
 #include "net/job_pool.h"
 
 #include "base/c_locale.h"
+#include "base/thread_name.h"
 
 #include <pthread.h>
 #include <stdbool.h>
@@ -10,6 +11,7 @@
 enum { IDLE_SECONDS = 2 };
 
 struct job_pool {
+    const char *name; /* of its threads */
     pthread_mutex_t lock;
     pthread_cond_t wake;
     struct pool_task *first, **end;
@@ -20,7 +22,7 @@ struct job_pool {
     pthread_t ended;
 };
 
-struct job_pool *job_pool_new(unsigned threads_max)
+struct job_pool *job_pool_new(const char *name, unsigned threads_max)
 {
     struct job_pool *p = calloc(1, sizeof *p);
     if (p == NULL)
@@ -32,6 +34,7 @@ struct job_pool *job_pool_new(unsigned threads_max)
     pthread_cond_init(&p->wake, &monotonic);
     pthread_condattr_destroy(&monotonic);
     p->end = &p->first;
+    p->name = name;
     p->threads_max = threads_max;
     return p;
 }
@@ -59,6 +62,7 @@ static void *serve(void *ctx)
 {
     struct job_pool *p = ctx;
     use_c_locale();
+    thread_set_name(p->name);
     pthread_mutex_lock(&p->lock);
     for (struct pool_task *t; (t = take(p)) != NULL;) {
         pthread_mutex_unlock(&p->lock);

@@ -1,5 +1,6 @@
 #include "net/loop.h"
 
+#include "base/thread_name.h"
 #include "base/turn_work.h"
 #include "base/container_of.h"
 #include "net/conn.h"
@@ -230,6 +231,10 @@ void net_disarm(struct net_loop *l, struct net_timer *t)
 static void on_start(void *ctx)
 {
     struct net_loop *l = ctx;
+    char name[THREAD_NAME_MAX];
+    if (l->group->config.name != NULL && !l->env->one_thread &&
+        snprintf(name, sizeof name, "midge-%s-%u", l->group->config.name, l->index) < (int)sizeof name)
+        thread_set_name(name);
     net_enter(l);
     if (l->group->config.loop_start != NULL)
         l->group->config.loop_start(l, l->group->config.ctx);

@@ -64,7 +64,8 @@ struct net_loop {
 };
 
 struct net_loops_config {
-    unsigned count; /* 1 to NET_LOOPS_MAX */
+    unsigned count;   /* 1 to NET_LOOPS_MAX */
+    const char *name; /* of their threads, which are called "midge-NAME-INDEX"; may be NULL */
     struct epoch_domain *epochs;
     /* Called on each loop as it starts and after its last connection is gone; may be NULL. */
     void (*loop_start)(struct net_loop *loop, void *ctx);

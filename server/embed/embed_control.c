@@ -2,6 +2,7 @@
 #include "server/embed/embed_private.h"
 
 #include "base/c_locale.h"
+#include "base/thread_name.h"
 #include "net/env_uv.h"
 #include "server/embed/embed_config.h"
 #include "server/embed/embed_log.h"
@@ -217,6 +218,7 @@ static enum midge_status run_server(struct run *r, struct midge_error *error)
 void *embed_control(void *server)
 {
     use_c_locale();
+    thread_set_name("midge-control");
     struct midge_server *s = server;
     struct run r = {.s = s, .env = env_uv_new()};
     struct midge_error error = {"out of memory"};

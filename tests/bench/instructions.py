@@ -75,6 +75,30 @@ async def core(w: World) -> Round:
     return play
 
 
+HEADERS = (b"NATS/1.0\r\nContent-Type: application/json\r\nCorrelation-Id: 3f2c8a1e-77d0-4b6a-9c55-0e41d2b7a9f3\r\n"
+           b"Producer: checkout-service\r\nNats-Msg-Id: order-%09d\r\n\r\n")
+
+
+def with_headers(is_stored: bool) -> Callable[[World], Awaitable[Round]]:
+    """Sends bursts with four headers, to a subscriber or to a stream that acknowledges them."""
+    async def set_up(w: World) -> Round:
+        publisher, subscriber, sent = await w.connect(w.near), await w.connect(w.near), 0
+        if is_stored:
+            await w.create(publisher, subjects=["s.*"])
+        inbox = Inbox(subscriber, b"replies" if is_stored else b"s.*")
+        await subscriber.insist("INFO")
+
+        async def play() -> int:
+            nonlocal sent
+            for sent in range(sent + 1, sent + 251):
+                block = HEADERS % sent
+                publisher.writer.write(b"HPUB s.%d %s%d %d\r\n%s%s\r\n" % (
+                    sent % 10, b"replies " * is_stored, len(block), len(block) + len(SMALL), block, SMALL))
+            return len(await inbox.take(250))
+        return play
+    return set_up
+
+
 async def request(w: World) -> Round:
     service = await w.connect(w.near)
     service.subscribe(b"ask", lambda m: service.publish(m.reply, m.data))
@@ -153,9 +177,11 @@ async def mqtt(w: World) -> Round:
 # name: (set-up, servers, messages that count)
 LOADS: dict[str, tuple[Callable[[World], Awaitable[Round]], int, int]] = {
     "core": (core, 1, 20_000),
+    "core-headers": (with_headers(False), 1, 20_000),
     "request": (request, 1, 1000),
     "publish-1": (publish(1), 1, 1000),
     "publish-64": (publish(64), 1, 6400),
+    "publish-headers": (with_headers(True), 1, 6500),
     "bucket-64": (publish(64, max_msgs_per_subject=1), 1, 6400),
     "replicated-64": (publish(64), 3, 6400),
     "replicated-random": (publish(8, random.Random(1).randbytes(LARGE)), 3, 160),

@@ -1,6 +1,7 @@
 /* Preloaded into the server by test_start.sh: a file system with 4,096,000,000 bytes free for users, which
  * cannot fsync a directory. DIRECTORY_ERROR=EIO makes that a real failure. With REFUSES_CALLS in the
- * environment, the kernel has no IPv6, and a filter refuses the optional system calls. */
+ * environment, the kernel has no IPv6, and a filter refuses the optional system calls. While the file
+ * that SLOW_WHILE names exists, each fsync and each synchronous write takes more than a second. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdbool.h>
@@ -12,6 +13,8 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/syscall.h>
+#include <sys/uio.h>
+#include <time.h>
 #include <unistd.h>
 
 int statvfs(const char *path, struct statvfs *out)
@@ -19,6 +22,26 @@ int statvfs(const char *path, struct statvfs *out)
     *out = (struct statvfs){
         .f_bsize = 65536, .f_frsize = 4096, .f_blocks = 9000000, .f_bfree = 2000000, .f_bavail = 1000000};
     return access(path, F_OK);
+}
+
+static void delay_if_slow(void)
+{
+    const char *path = getenv("SLOW_WHILE");
+    if (path != NULL && access(path, F_OK) == 0)
+        nanosleep(&(struct timespec){.tv_sec = 1, .tv_nsec = 100000000}, NULL);
+}
+
+int fdatasync(int fd)
+{
+    delay_if_slow();
+    return (int)syscall(SYS_fdatasync, fd);
+}
+
+ssize_t pwritev2(int fd, const struct iovec *iov, int count, off_t at, int flags)
+{
+    if ((flags & RWF_DSYNC) != 0)
+        delay_if_slow();
+    return syscall(SYS_pwritev2, fd, iov, count, (long)at, 0L, flags);
 }
 
 int fsync(int fd)

@@ -52,7 +52,42 @@ check 'a stream above 75 % of the free disk is refused' \
     answers "\$JS.API.STREAM.CREATE.S" "$(create 3072000001)" 'insufficient storage resources'
 check 'a stream of 75 % of the free disk is created' answers "\$JS.API.STREAM.CREATE.S" "$(create 3072000000)" did_create
 check 'a publish is acknowledged' answers s x '"seq":1'
+for name in net-0 js-0 store-0 log; do
+    check "a thread is called midge-$name" grep -qx "midge-$name" "/proc/${pids[0]}"/task/*/comm
+done
 stop_all
+
+# shellcheck disable=SC2317 # called through check
+publishes_until() { # publishes_until TEXT
+    local i
+    for ((i = 0; i < 100; i++)); do
+        answers s x '"seq"' || return
+        ! grep -qF "$1" "$work/log" || return 0
+    done
+    false
+}
+SLOW_WHILE=$work/slow-now start_on_odd_disk slow
+open_client 3 "$port"
+say 3 'CONNECT {"verbose":false}\r\nSUB reply 1\r\n'
+check 'a stream is created before the disk gets slow' answers "\$JS.API.STREAM.CREATE.S" "$(create 100000)" did_create
+touch "$work/slow-now"
+check 'the server raises disk_slow' publishes_until 'Problem disk_slow: This server has a slow disk'
+rm "$work/slow-now"
+stop_all
+
+# shellcheck disable=SC2317 # called through check
+is_healthy_with_certificate_for() { # is_healthy_with_certificate_for DAYS
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days "$1" -subj /CN=localhost \
+        -keyout "$work/key.pem" -out "$work/cert.pem" 2>/dev/null
+    start_server "$build/midge" "$work/log" -m -1 --tls --tlscert "$work/cert.pem" --tlskey "$work/key.pem"
+    open_client 4 "$(sed -n 's/.*Starting http monitor on .*:\([0-9]*\).*/\1/p' "$work/log")"
+    say 4 'GET /healthz HTTP/1.0\r\n\r\n'
+    local reply
+    reply=$(cat <&4)
+    stop_all
+    [[ $reply == *'"ok"'* && $reply != *certificate_expiring* ]] || { echo "$reply" && false; }
+}
+check 'a new certificate for seven days is no problem' is_healthy_with_certificate_for 7
 
 REFUSES_CALLS=1 start_on_odd_disk refused ::
 check 'the server starts without getrandom, flock and IPv6' grep -q 'Server is ready' "$work/log"

@@ -37,7 +37,7 @@ static void submit_all(struct job_pool *pool, struct pool_task tasks[THREADS])
 static void idle_threads_end_and_are_replaced(void)
 {
     struct pool_task tasks[THREADS];
-    struct job_pool *pool = job_pool_new(THREADS);
+    struct job_pool *pool = job_pool_new("test", THREADS);
     pthread_barrier_init(&all_running, NULL, THREADS);
     pthread_key_create(&key, on_thread_end);
     sem_init(&ended, 0, 0);

@@ -95,7 +95,8 @@ bool js_writer_open(struct js_writer *w, const struct js_node_options *o, char e
 {
     int rc = 0;
     bool alone = o->env->one_thread;
-    struct net_loops_config config = {.count = alone ? 1 : 2, .epochs = o->loops->config.epochs};
+    struct net_loops_config config = {
+        .name = "store", .count = alone ? 1 : 2, .epochs = o->loops->config.epochs};
     struct storage_options so = {/* A start after a crash reads the segments into memory. */
                                  .journal_bytes =
                                      o->env->memory != NULL && o->env->memory->limit < SMALL_LIMIT
