@@ -7,6 +7,8 @@
 #include "delivery/internal_sub.h"
 #include "fabric/view.h"
 #include "jetstream/api/screen.h"
+#include "tier/service.h"
+#include "jetstream/node/view.h"
 #include "server/system/advisories.h"
 #include "server/evict.h"
 #include "net/env_uv.h"
@@ -140,7 +142,8 @@ static void await_uploads(void *ctx)
     struct server *s = ctx;
     struct net_loop *l = &s->host.loops->loops[0];
     bool flushing = s->jetstream != NULL && js_node_is_flushing(s->jetstream);
-    if (flushing && l->now < s->handover_deadline &&
+    bool escorts = s->jetstream != NULL && tier_service_has_escorts(js_view_options(s->jetstream)->tier);
+    if ((flushing || escorts) && l->now < s->handover_deadline &&
         net_arm(l, &s->handover_poll, l->now + HANDOVER_POLL_NS, await_uploads, s))
         return;
     if (flushing)

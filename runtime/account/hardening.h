@@ -15,6 +15,7 @@ struct hardening {
     bool match_websocket_tls;
     bool map_wills;
     bool charge_wills;
+    bool discard_unchecked_wills;
     bool limit_consumers;
 };
 

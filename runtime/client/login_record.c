@@ -28,7 +28,8 @@ struct record {
     slice nkey;        /* of a configured user */
     uint64_t password; /* a keyed digest of the configured name, and password or token */
     uint64_t key;      /* identifies that digest's key */
-    uint64_t site;     /* a digest of the site's name; 0: it has none */
+    uint64_t hashed; /* a digest of the name and the bcrypt hash, which any server with that hash can match */
+    uint64_t site;   /* a digest of the site's name; 0: it has none */
 };
 
 #define ROW(T, member, kind) \
@@ -51,6 +52,7 @@ static const struct codec_json_field record_fields[] = {
     ROW(record, nkey, STRING),
     ROW(record, password, UINT),
     ROW(record, key, UINT),
+    ROW(record, hashed, UINT),
     ROW(record, site, UINT),
 };
 static const struct codec_json_table record_table = CODEC_JSON_TABLE("login", struct record, record_fields);
@@ -116,7 +118,9 @@ static bool digest_password(struct client_host *h, struct credentials c, bool bc
     const slice parts[] = {bcrypt ? client_settings(h)->info.server_name
                                   : slice_make(h->seed, CODEC_NKEY_KEY),
                            c.name, c.secret};
-    return digest(parts, 1, &r->key) && digest(parts, 3, &r->password);
+    r->hashed = 0;
+    return digest(parts, 1, &r->key) && digest(parts, 3, &r->password) &&
+           (!bcrypt || digest(parts + 1, 2, &r->hashed));
 }
 
 /* Returns whether MQTT clients need credentials, or get a `no_auth_user` of the configuration. */
@@ -255,6 +259,8 @@ static const char *check_password(struct login_record_check *c, const struct use
         struct record now;
         if (!digest_password(c->host, credentials_of(c->host, u), bcrypt, &now))
             return no_memory;
+        if (bcrypt && now.hashed == r->hashed)
+            return NULL;
         if (now.key == r->key)
             return now.password == r->password ? NULL : "its user has another password";
     }

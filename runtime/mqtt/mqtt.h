@@ -43,6 +43,9 @@ struct mqtt_settings {
     /* [any loop] Returns whether the cluster's servers agree on the time, and sets how far this server's wall
      * clock is ahead of it. Without clustered JetStream, that clock counts as right. */
     bool (*cluster_time)(const void *cluster_ctx, int64_t *ahead);
+    /* [any loop] Returns whether a stream of the cluster acknowledges messages on this subject. It is NULL
+     * without `confirm_captured`. */
+    bool (*cluster_captures)(const void *cluster_ctx, slice account, slice subject);
     const void *cluster_ctx;
     bool limits_queues; /* max_queued_messages or max_queued_bytes is set */
     bool consumers_in_memory;

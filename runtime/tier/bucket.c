@@ -3,6 +3,7 @@
 
 #include "base/crc32c.h"
 #include "base/log.h"
+#include "base/mounts.h"
 #include "store/files.h"
 
 #include <stdarg.h>
@@ -60,13 +61,22 @@ static bool is_mounted(const struct directory *d, bool *marked, struct bucket_er
                        d->root);
 }
 
+/* A server's first put has no marker to miss. `midge tier init` has no witness, and accepts any directory. */
+static bool may_mark(const struct directory *d, struct bucket_error *e)
+{
+    char point[DISK_PATH_MAX];
+    return d->witness[0] == '\0' || !mounts_find_missing(d->disk, d->root, point) ||
+           bucket_fail(e, "%s is in fstab, but is not mounted; `midge tier init` accepts the tier as it is",
+                       point);
+}
+
 /* Creates the directories above a key. */
 static bool prepare(const struct directory *d, const char *key, char path[DISK_PATH_MAX],
                     char parent[DISK_PATH_MAX], struct bucket_error *e)
 {
     struct disk_stat st;
     bool marked;
-    if (!is_mounted(d, &marked, e) || !path_of(d, BUCKET_MARKER, path, e))
+    if (!is_mounted(d, &marked, e) || (!marked && !may_mark(d, e)) || !path_of(d, BUCKET_MARKER, path, e))
         return false;
     enum store_rc rc = disk_stat(d->disk, d->root, &st) == 0 ? STORE_OK : files_make_dir(d->disk, d->root);
     if (rc == STORE_OK && !marked && (rc = files_write_plain(d->disk, path, SLICE_EMPTY)) == STORE_OK)

@@ -58,8 +58,8 @@ __attribute__((format(printf, 2, 3))) bool bucket_fail(struct bucket_error *, co
 
 /* Returns a bucket whose objects are files under `dir`, or NULL on allocation failure. The first put creates
  * `dir`, but not its parent, and leaves a marker in it. It also notes that in the local directory `witness`,
- * which may be NULL. From then on a directory without the marker counts as not mounted. Nothing shows that
- * before, so `log`, which may be NULL, gets a warning with the marker. */
+ * which may be NULL. From then on a directory without the marker counts as not mounted. Before, only
+ * fstab can show that (base/mounts.h), so `log`, which may be NULL, gets a warning with the marker. */
 struct bucket *bucket_directory(struct disk *, const char *dir, const char *witness, struct log *log);
 #define BUCKET_MARKER "midge.directory"
 

@@ -217,8 +217,10 @@ static void report_check(struct tier_service *s, const struct bucket_error *e, b
     pthread_mutex_lock(&s->lock);
     bool current = s->check_at == TIER_NEVER && !atomic_load(&s->stopped),
          failed = s->stats.check.text[0] != '\0';
-    if (current)
+    if (current) {
         s->stats.check = e != NULL ? *e : (struct bucket_error){0};
+        atomic_store(&s->is_unusable, e != NULL && failed);
+    }
     pthread_mutex_unlock(&s->lock);
     if (current && e == NULL && (is_first || failed))
         log_inf(s->log, "JetStream tier is ready");
@@ -365,6 +367,7 @@ bool tier_service_configure(struct tier_service *s, struct bucket *bucket,
     atomic_store(&s->read_only, settings->read_only);
     s->check_at = s->watch_at = s->reap_at = 0;
     s->stats.check.text[0] = '\0';
+    atomic_store(&s->is_unusable, next == NULL);
     pthread_mutex_unlock(&s->lock);
     cancel(old);
     release(old);
@@ -399,6 +402,16 @@ void tier_service_stats(struct tier_service *s, struct tier_service_stats *out)
     out->remote_bytes = (uint64_t)atomic_load(&s->remote_bytes);
     out->cache_bytes = s->cache.bytes;
     pthread_mutex_unlock(&s->lock);
+}
+
+bool tier_service_is_unusable(struct tier_service *s)
+{
+    return atomic_load(&s->is_unusable);
+}
+
+bool tier_service_has_escorts(struct tier_service *s)
+{
+    return atomic_load(&s->escorts) > 0;
 }
 
 int64_t tier_service_cached(struct tier_service *s)

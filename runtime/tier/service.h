@@ -34,10 +34,14 @@ struct tier_service_settings {
 bool tier_service_configure(struct tier_service *, struct bucket *, const struct tier_service_settings *);
 /* Starts the background work that is due. Call it about once a second, on any loops. */
 void tier_service_tick(struct tier_service *, struct env_loop *);
+/* Returns whether this server has no bucket, or the last two checks of it have failed. */
+bool tier_service_is_unusable(struct tier_service *);
 /* Returns the part of `disk_used` that is cache, which yields to writes. */
 int64_t tier_service_cached(struct tier_service *);
 /* Changes the number of flushes (tier_flush) that a stop waits for, and returns it. */
 int tier_service_count_flush(struct tier_service *, int change);
+/* Returns whether a follower still waits for the flush of a leader that may be stopping too. */
+bool tier_service_has_escorts(struct tier_service *);
 /* Makes all requests fail, so that their jobs do not delay a shutdown. */
 void tier_service_stop(struct tier_service *);
 /* NULL is allowed. */

@@ -41,9 +41,11 @@ struct tier_service {
     _Atomic int64_t grace;
     atomic_size_t subject_bytes;
     atomic_bool read_only;
+    atomic_bool is_unusable;       /* see tier_service_is_unusable */
     _Atomic int64_t full_until;    /* a put has found the bucket full, so garbage has no grace period */
     _Atomic int64_t crowded_until; /* a stream has found `uploads` exhausted */
     atomic_int flushes, intakes;   /* that are running */
+    atomic_int escorts;            /* see struct tier_escort */
     atomic_int tiers;              /* that are open */
     struct tier_place place;       /* its hashes are constant after the start */
 

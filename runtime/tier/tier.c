@@ -407,16 +407,32 @@ static bool is_checkpointed(const struct tier *);
 static void end_flush(struct tier *t)
 {
     atomic_fetch_sub(&t->service->flushes, t->flushes);
-    t->flushes = false;
+    atomic_fetch_sub(&t->service->escorts, t->escort.runs);
+    t->flushes = t->escort.runs = false;
+}
+
+/* The leader may be stopping too, and needs a quorum for its last uploads. */
+static void review_escort(struct tier *t)
+{
+    const struct manifest *m = &t->manifest;
+    if (t->escort.until == 0 || t->escort.version != m->version || m->pending.version != 0)
+        t->escort.until = t->view.now + TIER_SECOND;
+    bool has_ended = t->escort.version != m->version && m->pending.version == 0 &&
+                     m->uploaded >= t->flush_through && is_checkpointed(t);
+    t->escort.version = m->version;
+    if (has_ended || tier_is_time(t, t->escort.until))
+        end_flush(t);
 }
 
 void tier_flush(struct tier *t)
 {
-    if (t == NULL || t->flushes || !t->view.leads || !t->settings.on || tier_is_recovering(t))
+    if (t == NULL || t->flushes || t->escort.runs || (!t->view.leads && !t->view.replicated) ||
+        !t->settings.on || tier_is_recovering(t))
         return;
-    t->flushes = true;
+    t->flushes = t->view.leads;
+    t->escort = (struct tier_escort){.runs = !t->flushes, .version = t->manifest.version};
     t->flush_through = local_state(t).last;
-    atomic_fetch_add(&t->service->flushes, 1);
+    atomic_fetch_add(t->flushes ? &t->service->flushes : &t->service->escorts, 1);
     t->options.wake(t->options.hooks.ctx);
 }
 
@@ -460,6 +476,8 @@ int64_t tier_turn(struct tier *t, const struct tier_view *view)
     probe_turn(t);
     if (t->flushes)
         review_flush(t);
+    if (t->escort.runs)
+        review_escort(t);
     if (view->leads && !view->busy && !t->held)
         tier_lead(t);
     tier_members_turn(t);

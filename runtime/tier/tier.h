@@ -101,8 +101,8 @@ struct tier_view {
 int64_t tier_turn(struct tier *, const struct tier_view *);
 /* Gives up the leader's work. Call it at every change of leader. */
 void tier_step_down(struct tier *);
-/* Makes a leader upload its present messages and a checkpoint at once, unless that fails. The tier may be
- * NULL. */
+/* Makes a leader upload its present messages and a checkpoint at once, unless that fails. A follower gives
+ * its leader time for that. The tier may be NULL. */
 void tier_flush(struct tier *);
 /* Asks for a turn if the server's disk is nearly full and this stream could free some of it. Other streams
  * fill the disk without causing a turn, so call it about once a second. The tier may be NULL. */

@@ -129,6 +129,13 @@ struct tier_members {
     bool checking, share_bucket, are_modern;
 };
 
+/* A follower that stops stays for as long as its leader keeps changing the manifest. */
+struct tier_escort {
+    bool runs;
+    uint64_t version; /* of the manifest in the last turn */
+    int64_t until;    /* 0 before the first turn */
+};
+
 struct tier {
     struct store_wrapper wrapper;
     struct store *local;
@@ -158,6 +165,7 @@ struct tier {
     uint64_t incomplete;     /* the end of the newest segment of which it does lack some, or 0 */
     bool flushes;
     uint64_t flush_through;
+    struct tier_escort escort;
 
     bool muted; /* messages move between the disk and the bucket, which the owner must not notice */
     uint64_t reported_msgs, reported_bytes, reported_remote;

@@ -189,6 +189,8 @@ static void leave_server(slice subject, slice body, const char *waiver, const ch
 {
     slice reply =
         api_try(subject, flag_on(waiver) ? body : json_set(body, "midge_keep_copies", SLICE_LIT("true")));
+    if (api_error(reply) == API_PEER_REMAP && flag_on(waiver)) /* The leader has `keep_last_copies`. */
+        reply = api_try(subject, json_set(body, "midge_keep_copies", SLICE_LIT("false")));
     if (api_error(reply) == API_PEER_REMAP)
         cli_fail(CLI_FAILED, "server %s: %.*s. Nothing was changed: %s with --%s", operand(0),
                  CLI_S(json_get_text(reply, "error.description")), advice, waiver);

@@ -174,6 +174,8 @@ struct opt_jetstream {
     bool stale_reads;
     bool balance_leaders;
     bool pin_settings;
+    bool keep_last_copies, keep_memory_streams, require_mounts;
+    bool duplicates_first, expire_to_dead_letter, start_seq_once, exclusive_copies;
 };
 
 /* ---- cluster ----------------------------------------------------------------------------------------------
@@ -255,6 +257,7 @@ struct opt_mqtt {
     bool queues_give_way_to_all;
     bool ack_when_stream_full;
     struct opt_list confirmed_subjects;
+    bool confirm_captured;
     slice session_form; /* "queues", "consumers" or empty */
     bool reject_qos2_publish, downgrade_qos2_subscribe;
     int64_t version;        /* 5: clients of both versions; 3: only 3.1.1 */

@@ -27,6 +27,8 @@ static const struct opt_key keys[] = {
     SWITCH(map_wills,
            "Apply the mappings of a client's own account to its will, instead of the top-level ones."),
     SWITCH(charge_wills, "Count wills toward rate limits."),
+    SWITCH(discard_unchecked_wills,
+           "Discard a stored will if this server cannot check that its user may still log in."),
     SWITCH(limit_consumers,
            "Refuse `max_ack_pending: -1` under a limit, count the consumers of leaf nodes' mirrors and "
            "sources toward `max_consumers`, and delete counted `direct` consumers on a former leader."),

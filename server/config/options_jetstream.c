@@ -299,6 +299,8 @@ static bool set_tpm(struct opt_reader *r, void *into, const struct cfg_entry *e)
 /* ---- the table ---- */
 
 #define OPT_OWNER struct opt_jetstream
+#define SWITCH(name, doc) \
+    OPT_KEY(#name, OPT_FIELD(OPT_BOOL, name), OPT_NONE, OPT_RESTART("jetstream." #name), "midge only. " doc)
 static const struct opt_key keys[] = {
     OPT_KEY("enabled enable", OPT_FIELD(OPT_BOOL, enabled), OPT_UNSET("`true`"),
             OPT_REACH(OPT_LIVE, OPT_UNRELATED), "`false` turns JetStream off although the block is present."),
@@ -369,6 +371,19 @@ static const struct opt_key keys[] = {
         OPT_REACH(OPT_LIVE, OPT_UNRELATED),
         "midge only. Keep the `midge.` settings that an update of a stream or consumer omits, unless it has "
         "`midge.pin: false`."),
+    SWITCH(require_mounts,
+           "Refuse to start if `store_dir` lies on a volume of `/etc/fstab` that is not mounted."),
+    SWITCH(keep_last_copies, "Refuse to remove or evacuate a server if a stream would lose its data, unless "
+                             "the request has `\"midge_keep_copies\":false`."),
+    OPT_KEY("keep_memory_streams", OPT_FIELD(OPT_BOOL, keep_memory_streams), OPT_NONE,
+            OPT_REACH(OPT_LIVE, OPT_UNRELATED),
+            "midge only. Refuse a reload that takes JetStream from an account whose memory streams have "
+            "messages."),
+    SWITCH(duplicates_first, "Check `Nats-Msg-Id` before an expected sequence, as a replicated stream does."),
+    SWITCH(expire_to_dead_letter, "Outside buckets, make `auto` the default of `midge.expire_after`."),
+    SWITCH(start_seq_once, "Do not apply a source's `opt_start_seq` to an origin that was created again."),
+    SWITCH(exclusive_copies,
+           "Never let a mirror or source take over a consumer that another live site uses."),
     OPT_KEY("meta_compact", OPT_FIELD_SET(OPT_INTEGER, meta_compact, set_meta_compact), OPT_NONE,
             OPT_REACH(OPT_LIVE, OPT_UNRELATED),
             "Take the periodic snapshot of the meta group only when its log has more entries than this."),

@@ -30,8 +30,17 @@ static const struct safe_key {
     SETS(RELEASE_0_6_0, hardening.match_websocket_tls),
     SETS(RELEASE_0_6_0, hardening.map_wills),
     SETS(RELEASE_0_6_0, hardening.charge_wills),
+    SETS(RELEASE_0_6_0, hardening.discard_unchecked_wills),
     SETS(RELEASE_0_6_0, hardening.limit_consumers),
     SETS(RELEASE_0_6_0, jetstream.pin_settings),
+    SETS(RELEASE_0_6_0, jetstream.require_mounts),
+    SETS(RELEASE_0_6_0, jetstream.keep_last_copies),
+    SETS(RELEASE_0_6_0, jetstream.keep_memory_streams),
+    SETS(RELEASE_0_6_0, jetstream.duplicates_first),
+    SETS(RELEASE_0_6_0, jetstream.expire_to_dead_letter),
+    SETS(RELEASE_0_6_0, jetstream.start_seq_once),
+    SETS(RELEASE_0_6_0, jetstream.exclusive_copies),
+    SETS(RELEASE_0_6_0, mqtt.confirm_captured),
 };
 #define KEY_COUNT (sizeof safe_keys / sizeof safe_keys[0])
 

@@ -2,6 +2,7 @@
 
 #include "fabric/gateway/gateways.h"
 #include "fabric/leaf/leaf_nodes.h"
+#include "base/mounts.h"
 #include "jetstream/node/view.h"
 #include "server/process/processors.h"
 #include "base/size.h"
@@ -156,6 +157,49 @@ bool jetstream_is_clustered(const struct options *o)
             jetstream_has_hub(o));
 }
 
+/* The directory below an empty mount point looks like that of a new server. */
+static bool check_mount(const struct opt_jetstream *js, struct client_host *h, const char *dir,
+                        char err[JETSTREAM_ERROR_MAX])
+{
+    char point[DISK_PATH_MAX];
+    if (!mounts_find_missing(h->env->disk, dir, point))
+        return true;
+    if (js->require_mounts)
+        snprintf(err, JETSTREAM_ERROR_MAX,
+                 "Can't start JetStream: the store lies on \"%.200s\", which is in fstab but is not mounted. "
+                 "Mount it, or set jetstream.require_mounts to false",
+                 point);
+    else
+        log_wrn(h->log,
+                "The store lies on \"%s\", which is in fstab but is not mounted, so JetStream starts without "
+                "that volume's streams. jetstream.require_mounts refuses such a start",
+                point);
+    return !js->require_mounts;
+}
+
+/* A reload never takes JetStream from $G alone, and a JWT decides for its own account. */
+static bool keeps_jetstream(const void *options, slice account)
+{
+    const struct options *o = options;
+    bool keeps = opt_operator_mode(&o->operator) || slice_eq_str(account, ACCOUNT_GLOBAL);
+    for (size_t i = 0; !keeps && i < o->account_count; i++)
+        keeps = o->accounts[i].jetstream.enabled && slice_eq(o->accounts[i].name, account);
+    return keeps && o->jetstream.enabled;
+}
+
+bool jetstream_may_reload(const struct js_node *n, const struct options *o, char *err, size_t size)
+{
+    slice account = n != NULL && o->jetstream.keep_memory_streams
+                        ? js_view_memory_at_risk(n, keeps_jetstream, o)
+                        : SLICE_EMPTY;
+    if (account.len > 0)
+        snprintf(err, size,
+                 "account \"%.*s\" would lose JetStream, and the messages of its memory streams. Purge or "
+                 "delete those first, or set jetstream.keep_memory_streams to false",
+                 LOG_SLICE(slice_first(account, 64)));
+    return account.len == 0;
+}
+
 struct js_node *jetstream_open(const struct options *o, struct client_host *h, bool (*connected)(void *ctx),
                                void (*identified)(void *ctx, uint64_t id, uint64_t members), void *ctx,
                                char err[JETSTREAM_ERROR_MAX])
@@ -172,6 +216,8 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
         log_inf(h->log, "Standalone server started in clustered mode do not support extending domains");
     char temporary[DISK_PATH_MAX];
     const char *dir = store_dir(o, h->log, temporary);
+    if (!check_mount(js, h, dir, err))
+        return NULL;
     const struct js_node_options no = {
         .env = h->env,
         .log = h->log,
@@ -192,6 +238,11 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
         .max_queued_bytes = (uint64_t)o->mqtt.max_queued_bytes,
         .queues_give_way_to_all = o->mqtt.queues_give_way_to_all,
         .pins_settings = js->pin_settings,
+        .keeps_last_copies = js->keep_last_copies,
+        .duplicates_first = js->duplicates_first,
+        .expires_to_dead_letter = js->expire_to_dead_letter,
+        .start_seq_once = js->start_seq_once,
+        .exclusive_copies = js->exclusive_copies,
         .batches = batches_of(&js->limits),
         .max_payload = o->max_payload,
         .max_pending = o->max_pending,

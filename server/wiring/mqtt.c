@@ -49,6 +49,12 @@ static bool cluster_time(const void *ctx, int64_t *ahead)
     return cluster == NULL || js_cluster_majority_time(cluster, ahead);
 }
 
+static bool cluster_captures(const void *ctx, slice account, slice subject)
+{
+    const struct js_node *node = *((const struct mqtt_server *)ctx)->jetstream;
+    return node != NULL && js_view_cluster_captures(node, account, subject);
+}
+
 static bool default_domain(const void *ctx, slice account, slice *domain)
 {
     const struct opt_pairs *all = &((const struct options *)ctx)->default_domains;
@@ -96,6 +102,7 @@ static struct mqtt_settings settings_of(const struct mqtt_server *s, const struc
         .least_replicas = least_replicas(o),
         .cluster_size = cluster_size,
         .cluster_time = cluster_time,
+        .cluster_captures = m->confirm_captured ? cluster_captures : NULL,
         .cluster_ctx = s,
         .replicas_are_given = m->stream_replicas > 0,
         .domain = m->js_domain,

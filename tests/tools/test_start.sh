@@ -29,6 +29,27 @@ check 'the log says so' grep -q 'Using 4 loops instead of 64, to fit the limit o
 check 'loops fit the limit on descriptors' has_loops 3 GOMAXPROCS=64 prlimit --nofile=256
 check 'MIDGE_LOOPS overrides the limits' has_loops 6 MIDGE_LOOPS=6 GOMEMLIMIT=64MiB
 
+mkdir "$work/empty volume"
+ln -s "empty volume" "$work/link"
+printf '%s\n' "none / ext4 defaults" "none /proc proc defaults" "none ${work// /\\040}/empty\\040volume ext4 nofail" >"$work/fstab"
+start_with_fstab() { # start_with_fstab CONFIGURATION [AWAITED_LINE]
+    rm -f "$work/log"
+    echo "$1" >"$work/midge.conf"
+    LIBMOUNT_FSTAB=$work/fstab "$build/midge" -a 127.0.0.1 -p -1 -c "$work/midge.conf" >"$work/log" 2>&1 &
+    pids+=($!)
+    wait_for "${2:-Server is ready}|\[FTL\]" "$work/log" >/dev/null
+    stop_all
+}
+start_with_fstab "safe_defaults: 0.6.0, jetstream { store_dir: '$work/link/new/store' }"
+check 'a store on a volume that is not mounted is refused' grep -q 'FTL.*empty volume", which is in fstab' "$work/log"
+check 'nothing is written there' test ! -e "$work/link/new"
+start_with_fstab "safe_defaults: 0.6.0, jetstream { store_dir: '$work/empty volume 2', tier { url: 'file://$work/link/tier' } }" 'tier (cannot|is ready)'
+check 'a store beside that volume starts' test -d "$work/empty volume 2/jetstream"
+check 'a tier on that volume is not used' grep -q 'tier cannot be used.*is in fstab' "$work/log"
+check 'nothing is written there either' test ! -e "$work/link/tier"
+start_with_fstab "jetstream { store_dir: '$work/empty volume' }"
+check 'by default the start only warns' grep -q 'WRN.*is in fstab but is not mounted' "$work/log"
+
 start_on_odd_disk() { # start_on_odd_disk DIRECTORY_ERROR [ADDRESS]
     rm -f "$work/log"
     DIRECTORY_ERROR=$1 LD_PRELOAD=$library "$build/midge" -a "${2:-127.0.0.1}" -p -1 -js -sd "$work/$1" >"$work/log" 2>&1 &

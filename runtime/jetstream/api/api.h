@@ -88,10 +88,11 @@ struct js_snapshot_request {
 };
 
 struct js_replace_request {
-    slice peer;       /* name or id of the server to remove */
-    slice id;         /* for JS_SERVER_REMOVE: its id; empty: use `peer` */
-    bool wait;        /* keep the server until the others have the data */
-    bool keep_copies; /* for JS_SERVER_REMOVE: refuse what meta_lead_check_leave refuses */
+    slice peer;           /* name or id of the server to remove */
+    slice id;             /* for JS_SERVER_REMOVE: its id; empty: use `peer` */
+    bool wait;            /* keep the server until the others have the data */
+    bool keep_copies;     /* for JS_SERVER_REMOVE: refuse what meta_lead_check_leave refuses */
+    bool gives_up_copies; /* The request overrides the server's `keep_last_copies`. */
 };
 
 struct js_move_request {

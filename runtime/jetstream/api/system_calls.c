@@ -5,13 +5,14 @@
 struct server_body {
     void *memory;
     slice peer, peer_id;
-    bool midge_keep_copies;
+    bool midge_keep_copies, has_midge_keep_copies;
 };
 
 static const struct codec_json_field server_rows[] = {
     FIELD(struct server_body, peer, CODEC_JSON_T_STRING, KEEP),
     FIELD(struct server_body, peer_id, CODEC_JSON_T_STRING, KEEP),
-    FIELD(struct server_body, midge_keep_copies, CODEC_JSON_T_BOOL, KEEP),
+    CODEC_JSON_FIELD_HAS(struct server_body, midge_keep_copies, has_midge_keep_copies, "midge_keep_copies",
+                         CODEC_JSON_T_BOOL, KEEP),
 };
 static const struct codec_json_table remove_table =
     CODEC_JSON_TABLE("server.JSApiMetaServerRemoveRequest", struct server_body, server_rows);
@@ -49,8 +50,12 @@ static void leave(struct js_call *call, bool wait)
         call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
         return;
     }
-    task->replace = (struct js_replace_request){
-        .peer = b->peer, .id = b->peer_id, .wait = wait, .keep_copies = b->midge_keep_copies};
+    task->replace =
+        (struct js_replace_request){.peer = b->peer,
+                                    .id = b->peer_id,
+                                    .wait = wait,
+                                    .keep_copies = b->midge_keep_copies,
+                                    .gives_up_copies = b->has_midge_keep_copies && !b->midge_keep_copies};
     call_run(call);
 }
 

@@ -1,6 +1,7 @@
 /* The catalog's lifecycle and its accounts. */
 #include "jetstream/catalog/catalog_private.h"
 #include "base/letter_case.h"
+#include "jetstream/catalog/captures.h"
 #include <assert.h>
 #include <stdlib.h>
 
@@ -8,8 +9,10 @@ struct meta *js_meta_new(const struct meta_options *options)
 {
     assert(options->has_interest != NULL);
     struct meta *m = calloc(1, sizeof(*m));
-    if (m != NULL)
-        m->options = *options;
+    if (m == NULL)
+        return NULL;
+    m->options = *options;
+    pthread_mutex_init(&m->lock, NULL);
     return m;
 }
 
@@ -37,6 +40,7 @@ void js_meta_free(struct meta *m)
     for (size_t i = 0; i < m->accounts.count; i++)
         account_free(m->accounts.items[i].value);
     free(m->accounts.items);
+    pthread_mutex_destroy(&m->lock);
     free(m);
 }
 
@@ -54,7 +58,10 @@ bool meta_account_set(struct meta *m, slice name, const struct meta_limits *limi
             return false;
         a->meta = m;
         a->name = slice_make(memcpy(a + 1, slice_ptr(name), name.len), name.len);
-        if (!names_put(&m->accounts, a->name, a)) {
+        pthread_mutex_lock(&m->lock);
+        bool added = names_put(&m->accounts, a->name, a);
+        pthread_mutex_unlock(&m->lock);
+        if (!added) {
             free(a);
             return false;
         }
@@ -65,9 +72,23 @@ bool meta_account_set(struct meta *m, slice name, const struct meta_limits *limi
 
 void meta_account_drop(struct meta *m, slice name)
 {
+    pthread_mutex_lock(&m->lock);
     struct meta_account *a = names_take(&m->accounts, name);
+    pthread_mutex_unlock(&m->lock);
     if (a != NULL)
         account_free(a);
+}
+
+bool meta_captures(struct meta *m, slice account, slice subject)
+{
+    const struct codec_json_strings one = {&subject, 1};
+    pthread_mutex_lock(&m->lock);
+    const struct meta_account *a = meta_account(m, account);
+    const struct meta_stream *s =
+        a == NULL ? NULL : subject_owners_find_overlap(&a->subject_owners, &one, NULL);
+    bool captures = s != NULL && !s->config.no_ack;
+    pthread_mutex_unlock(&m->lock);
+    return captures;
 }
 
 bool meta_check_twins(const struct meta *m, const struct names *siblings, slice name, enum js_error error,

@@ -5,7 +5,12 @@
 
 #include "jetstream/catalog/catalog.h"
 
+#include <pthread.h>
+
 struct meta {
+    /* For meta_captures. The catalog's thread holds it while it changes `accounts`, an account's
+     * `subject_owners`, or the configuration of a stream in that index. */
+    pthread_mutex_t lock;
     struct meta_options options;
     struct names accounts; /* name -> struct meta_account */
     uint64_t serials;      /* the last serial or revision that was issued */

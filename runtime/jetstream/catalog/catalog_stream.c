@@ -99,6 +99,14 @@ static bool check_start(const struct stream_config *c, struct js_failure *f)
 
 /* -------------------------------------------------------------------------------------------- life */
 
+static bool reserve_subjects(struct meta_account *a, size_t more)
+{
+    pthread_mutex_lock(&a->meta->lock);
+    bool ok = subject_owners_reserve(&a->subject_owners, more);
+    pthread_mutex_unlock(&a->meta->lock);
+    return ok;
+}
+
 struct meta_stream *meta_stream_load(struct meta_account *a, struct stream_config *c, int64_t created,
                                      const char *offline)
 {
@@ -107,8 +115,7 @@ struct meta_stream *meta_stream_load(struct meta_account *a, struct stream_confi
     if (s != NULL)
         s->name = slice_make(memcpy(s + 1, slice_ptr(c->name), c->name.len), c->name.len);
     if (s == NULL || (why == NULL && offline != NULL) || meta_stream(a, c->name) != NULL ||
-        !subject_owners_reserve(&a->subject_owners, c->subjects.count) ||
-        !names_put(&a->streams, s->name, s)) {
+        !reserve_subjects(a, c->subjects.count) || !names_put(&a->streams, s->name, s)) {
         free(s);
         free(why);
         return NULL;
@@ -119,7 +126,9 @@ struct meta_stream *meta_stream_load(struct meta_account *a, struct stream_confi
     s->serial = s->revision = ++a->meta->serials;
     s->offline = why;
     *c = (struct stream_config){0};
+    pthread_mutex_lock(&a->meta->lock);
     subject_owners_add(&a->subject_owners, &s->config.subjects, s);
+    pthread_mutex_unlock(&a->meta->lock);
     meta_count(s, 1);
     return s;
 }
@@ -205,11 +214,13 @@ static void swap_config(struct meta_stream *s, struct stream_config *c)
     struct meta_account *a = s->account;
     struct stream_config old = s->config;
     meta_count(s, -1);
+    pthread_mutex_lock(&a->meta->lock);
     subject_owners_remove(&a->subject_owners, s);
     s->config = *c;
     *c = old;
     s->revision = ++a->meta->serials;
     subject_owners_add(&a->subject_owners, &s->config.subjects, s);
+    pthread_mutex_unlock(&a->meta->lock);
     meta_count(s, 1);
 }
 
@@ -224,7 +235,7 @@ bool meta_stream_update(struct meta_stream *s, struct stream_config *next, bool 
         !check_consumer_limits(s, next, f) || !check_overlap(a, next, f))
         return false;
     /* With room for the way back. */
-    if (!subject_owners_reserve(&a->subject_owners, next->subjects.count + s->config.subjects.count))
+    if (!reserve_subjects(a, next->subjects.count + s->config.subjects.count))
         return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     swap_config(s, next);
     return true;
@@ -239,7 +250,7 @@ void meta_stream_revert(struct meta_stream *s, uint64_t revision, struct stream_
 
 bool meta_stream_follow(struct meta_stream *s, struct stream_config *c)
 {
-    if (!subject_owners_reserve(&s->account->subject_owners, c->subjects.count))
+    if (!reserve_subjects(s->account, c->subjects.count))
         return false;
     swap_config(s, c);
     stream_config_free(c);
@@ -251,7 +262,9 @@ void meta_stream_drop(struct meta_stream *s)
     while (s->consumers.count > 0)
         meta_consumer_drop(consumer_at(s, s->consumers.count - 1));
     meta_count(s, -1);
+    pthread_mutex_lock(&s->account->meta->lock);
     subject_owners_remove(&s->account->subject_owners, s);
+    pthread_mutex_unlock(&s->account->meta->lock);
     names_take(&s->account->streams, s->name);
     free(s->consumers.items);
     stream_config_free(&s->config);

@@ -52,7 +52,8 @@ struct consumer_stream {
     slice domain;        /* empty: none */
     int64_t max_payload; /* bytes, of the account or server; 0 or less: no limit */
     const struct memory_budget *memory; /* or NULL */
-    bool ack_v2; /* write ack subjects with domain and account (feature flag js_ack_fc_v2) */
+    bool ack_v2;                 /* write ack subjects with domain and account (feature flag js_ack_fc_v2) */
+    bool expires_to_dead_letter; /* `auto` is the default of midge.expire_after */
     /* Reports to all consumers the removals that the owner has queued. A consumer calls it before it counts
      * or delivers. NULL: the owner reports each removal at once. */
     void (*report_removals)(void *owner, int64_t now);

@@ -11,7 +11,9 @@
  * before max_age removes it. */
 int64_t expire_after(const struct consumer *c)
 {
-    if (c->settings.expire_after != CONSUMER_EXPIRE_AUTO)
+    bool by_default =
+        c->settings.expire_after == 0 && c->settings.dead_letter.len > 0 && c->stream->expires_to_dead_letter;
+    if (c->settings.expire_after != CONSUMER_EXPIRE_AUTO && !by_default)
         return c->settings.expire_after;
     int64_t age = span(c->stream->config->max_age), wait = span(c->config.ack_wait);
     for (size_t i = 0; i < c->config.backoff.count; i++)

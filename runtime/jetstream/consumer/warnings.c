@@ -83,7 +83,7 @@ void warn_of_settings(const struct consumer *c, bool starting)
     struct js_failure why;
     if (!consumer_settings_read(&c->config, &settings, &why)) /* another server stored them unchecked */
         consumer_log(c, 2, "ignores a setting: %s", why.text);
-    if (c->settings.dead_letter.len > 0 && c->settings.expire_after == 0 && c->stream->config->max_age > 0)
+    if (c->settings.dead_letter.len > 0 && expire_after(c) == 0 && c->stream->config->max_age > 0)
         consumer_log(
             c, 2,
             "makes no dead letters of the messages that max_age removes; set midge.expire_after to \"auto\"");

@@ -325,6 +325,7 @@ static struct js_account *add(struct js_node *n, struct account *account)
         return NULL;
     }
     a->node = n;
+    a->name_len = name.len;
     a->ingress = (struct delivery_service){.take = on_request, .takes_runs = allows_runs};
     a->account = account_ref(account);
     internal_sub_init(&a->box, n->api_shard->delivery, REQUESTS_MAX, REQUESTS_MAX_BYTES, read_request);

@@ -1,8 +1,9 @@
 /* fitness.h: whether a server can serve. Elections, handovers and placement all ask this one question.
  *
  * A server *can serve* a stream if it is available (peers.h), its disk makes progress and has room, its clock
- * agrees with the others, and its replica of that stream is current and within the server's storage limit.
- * The answer is a preference and never a veto: where no server qualifies, the callers choose as if all did.
+ * agrees with the others, and its replica of that stream is current and within the server's storage limit,
+ * and reaches its tier. The answer is a preference and never a veto: where no server qualifies, the callers
+ * choose as if all did.
  *
  * A server *has failed* if its disk has lately refused a write, or hung. It may then hear of no leader,
  * although the others have one. So it leaves replies to the members that have not failed, if there are any.

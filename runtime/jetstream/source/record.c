@@ -2,7 +2,7 @@
  * that has moved without a copy, and the identity of a mirror's origin. */
 #include "jetstream/source/source_private.h"
 
-enum { ACKNOWLEDGES = 1, CONTINUES = 2, NAMES_STREAM = 4, TRIMMED = 8 };
+enum { ACKNOWLEDGES = 1, CONTINUES = 2, NAMES_STREAM = 4, TRIMMED = 8, START_IS_SPENT = 16, YIELDS = 32 };
 
 struct attachment attachment_of(const struct fact *f)
 {
@@ -11,6 +11,8 @@ struct attachment attachment_of(const struct fact *f)
     uint8_t flags = take_u8(&r);
     a.acknowledges = (flags & ACKNOWLEDGES) != 0;
     a.continues = (flags & CONTINUES) != 0;
+    a.start_is_spent = (flags & START_IS_SPENT) != 0;
+    a.yields = (flags & YIELDS) != 0;
     if (a.start == UINT64_MAX)
         a.baseline = (struct baseline){(int64_t)take_uv(&r), (flags & TRIMMED) != 0};
     a.stream = take_bytes(&r, (flags & NAMES_STREAM) != 0 ? take_uv(&r) : 0);
@@ -40,12 +42,13 @@ static bool record_attachment(const struct upstream *in)
     struct byte_buf value = {0};
     struct codec_out to = js_out();
     codec_out_put(&to, superseded_subject(in));
-    bool ok = in->config->has_consumer || to.len > 0 ||
+    bool ok = in->config->has_consumer || in->rival.yields || to.len > 0 ||
               upstream_delete_subject(in, in->all->config, in->shares_origin, &to);
     ok = ok && codec_out_ok(&to);
     buf_uv(&value, upstream_is_mirror(in) ? 0 : in->start);
     buf_u8(&value, (in->acknowledges ? ACKNOWLEDGES : 0) | (in->continues ? CONTINUES : 0) |
-                       (in->baseline.trimmed ? TRIMMED : 0) | NAMES_STREAM);
+                       (in->baseline.trimmed ? TRIMMED : 0) | (in->start_is_spent ? START_IS_SPENT : 0) |
+                       (in->rival.yields ? YIELDS : 0) | NAMES_STREAM);
     if (in->start == UINT64_MAX && !upstream_is_mirror(in))
         buf_uv(&value, (uint64_t)in->baseline.newest);
     buf_uv(&value, in->all->config->name.len);
@@ -103,7 +106,8 @@ void upstream_record(struct upstream *in)
         return;
     if (upstream_is_mirror(in))
         in->unrecorded = !record(in, FACT_ORIGIN, codec_out_slice(&in->identity)) ||
-                         (in->acknowledges && !record_attachment(in)) || !record_standing(in);
+                         ((in->acknowledges || in->rival.yields) && !record_attachment(in)) ||
+                         !record_standing(in);
     else if (in->start == UINT64_MAX)
         in->unrecorded = !record_attachment(in);
     else if (in->state == UPSTREAM_RUNNING || !in->recreated)
@@ -129,6 +133,7 @@ void upstream_locate(struct upstream *in)
     struct store_state st;
     if (!in->placed) {
         superseded_recover(in, &a);
+        in->rival.yields = a.yields && in->all->options.exclusive_copies;
         in->complete = (standing_of(stream) & COMPLETE) != 0;
         in->origin_absent = sourcing_is_cut_off(stream);
     }
@@ -157,4 +162,5 @@ void upstream_locate(struct upstream *in)
     in->baseline = a.baseline;
     in->acknowledges = a.acknowledges;
     in->continues = a.continues;
+    in->start_is_spent = a.start_is_spent;
 }

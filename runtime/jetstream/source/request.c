@@ -21,6 +21,7 @@
 #define ACK_WAIT        (INT64_C(22) * 3600 * SECOND)
 #define API_CREATE      "$JS.API.CONSUMER.CREATE."
 #define API_RESET       "$JS.API.CONSUMER.RESET."
+#define API_INFO        "$JS.API.CONSUMER.INFO."
 #define API_DELETE      "$JS.API.CONSUMER.DELETE."
 #define METADATA_MAX    3
 /* Failures that count toward the backoff while the origin has no responders: it stays at a second. */
@@ -82,7 +83,7 @@ static void choose_start(struct upstream *in, struct consumer_config *c)
     else if (in->seq > 0)
         start_at(c, in->check.step == CHECK_REREAD ? in->seq : in->seq + 1);
     else if (o->opt_start_seq > 0)
-        start_at(c, o->opt_start_seq);
+        start_at(c, in->start_is_spent ? 1 : o->opt_start_seq);
     else if (o->has_opt_start_time)
         start_when(c,
                    b.newest > 0 && js_time_cmp(o->opt_start_time, newest) < 0 ? newest : o->opt_start_time);
@@ -153,7 +154,7 @@ static bool write_request(struct upstream *in, struct codec_out *out, slice *fil
     codec_json_put_string(&w, "stream_name", o->name);
     codec_json_key(&w, SLICE_LIT("config"));
     consumer_config_write(&w, &c);
-    codec_json_put_string(&w, "action", SLICE_EMPTY);
+    codec_json_put_string(&w, "action", in->rival.yields ? SLICE_LIT("create") : SLICE_EMPTY);
     codec_json_object_end(&w);
     free(several);
     return codec_out_ok(out) && codec_out_ok(&in->offered);
@@ -372,7 +373,7 @@ bool upstream_delete_subject(const struct upstream *in, const struct stream_conf
                              bool shares_origin, struct codec_out *to)
 {
     struct codec_out name = js_out();
-    bool ok = !in->config->has_consumer &&
+    bool ok = !in->config->has_consumer && !in->rival.yields &&
               source_consumer_name(in->all, config, in->config, shares_origin, &name) &&
               name_request(in, API_DELETE, codec_out_slice(&name), SLICE_EMPTY, to);
     free(name.ptr);
@@ -502,6 +503,18 @@ static void lower_level(struct upstream *in, int64_t now)
     send_request(in, now);
 }
 
+/* Schedules the next request, and meanwhile reads the info of the consumer that is in use (rival.c). */
+static void watch_rival(struct upstream *in, int64_t now)
+{
+    struct codec_out to = js_out();
+    in->fails = in->fails < STOPPED_FAILS ? in->fails : STOPPED_FAILS;
+    upstream_retry(in, true, now);
+    in->answer_tag = upstream_tag(in);
+    if (!in->rival.yields && name_request(in, API_INFO, text_of(&in->consumer), SLICE_EMPTY, &to))
+        in->answers = source_request(in->all, text_of(&to), in->answer_tag);
+    free(to.ptr);
+}
+
 static void refused(struct upstream *in, const struct answer *a, int64_t now)
 {
     const struct sourcing *s = in->all;
@@ -524,6 +537,11 @@ static void refused(struct upstream *in, const struct answer *a, int64_t now)
         lower_level(in, now);
         return;
     }
+    if (a->has_error && in->rival.yields && e == JS_ERR_CONSUMER_ALREADY_EXISTS) {
+        rival_explain(in);
+        watch_rival(in, now);
+        return;
+    }
     const enum js_error before = in->error.error;
     if (a->has_error && js_error_code(e) != 0) {
         in->error.error = e;
@@ -544,7 +562,10 @@ static void refused(struct upstream *in, const struct answer *a, int64_t now)
                (const char *)s->config->name.ptr, upstream_is_mirror(in) ? "mirror" : "source",
                (int)in->config->name.len, (const char *)in->config->name.ptr, api.len > 0 ? " at " : "",
                (int)api.len, (const char *)slice_ptr(api), in->error.text);
-    upstream_retry(in, true, now);
+    if (s->options.exclusive_copies && in->error.error == JS_ERR_CONSUMER_NAME_EXIST)
+        watch_rival(in, now);
+    else
+        upstream_retry(in, true, now);
 }
 
 /* The origin begins above what we have: so does the mirror. */
@@ -610,11 +631,12 @@ static bool had_no_durable(const struct upstream *in)
            (in->start != UINT64_MAX || (upstream_is_mirror(in) && in->seq > 0 && in->check.made_durable));
 }
 
-/* As in the Go server, opt_start_seq applies to each origin from which nothing has been copied yet. */
+/* By default, as in the Go server, opt_start_seq applies to each origin from which nothing has been copied
+ * yet. */
 static void warn_of_repeated_start(const struct upstream *in, int64_t now)
 {
     const struct sourcing *s = in->all;
-    uint64_t start = in->config->opt_start_seq;
+    uint64_t start = upstream_start_seq(in);
     if (in->recreated && in->seq == 0 && start > 1 && !in->config->has_consumer &&
         misses_add(s->options.stream, MISS_SKIPPED_BY_START, start - 1, now))
         source_log(s, 2,
@@ -644,6 +666,7 @@ static void run(struct upstream *in, const struct answer *a, int64_t now)
         fail(in, setup_error(in), "the position could not be taken over", now);
         return;
     }
+    in->rival = (struct rival){0};
     warn_of_repeated_start(in, now);
     in->unawaited = takes_acks(a) && (in->unawaited || in->recreated || had_no_durable(in));
     in->attached_at = origin_time(a);
@@ -691,7 +714,7 @@ static bool starts_wrong(const struct upstream *in, const struct answer *a)
     if (in->recreated && in->seq > 0 && !o->has_consumer)
         return a->config.opt_start_seq > in->seq + 1;
     return in->recreated && in->seq == 0 && !o->has_consumer &&
-           (a->config.opt_start_seq > (o->opt_start_seq > 0 ? o->opt_start_seq : 1) ||
+           (a->config.opt_start_seq > (upstream_start_seq(in) > 0 ? upstream_start_seq(in) : 1) ||
             (a->config.has_opt_start_time && !o->has_opt_start_time));
 }
 

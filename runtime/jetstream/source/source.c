@@ -222,7 +222,7 @@ static bool want(struct sourcing *s, const struct stream_source *c, bool mirror,
         in = add(s, c, known);
     if (in != NULL && !in->wanted) {
         /* A consumer that still waits for the old start is replaced, as it would be by a restart. */
-        if (in->state == UPSTREAM_RUNNING && (in->seq == 0 || in->seq < in->config->opt_start_seq) &&
+        if (in->state == UPSTREAM_RUNNING && (in->seq == 0 || in->seq < upstream_start_seq(in)) &&
             !same_start(c, in->config))
             upstream_renew(in, now);
         in->wanted = true;
@@ -626,6 +626,9 @@ bool sourcing_receive(struct sourcing *s, const struct sourcing_msg *l, int64_t 
         upstream_on_reply(in, l, now);
     else if (in->state == UPSTREAM_RUNNING && l->tag == in->answer_tag)
         superseded_on_reply(in, l);
+    else if (in->state == UPSTREAM_WAITING && in->answers != NULL && l->tag == in->answer_tag &&
+             in->error.error == JS_ERR_CONSUMER_NAME_EXIST)
+        rival_on_info(in, l, now);
     else if (in->deliveries != NULL && l->tag == in->delivery_tag)
         return upstream_receive(in, l, now);
     return true;

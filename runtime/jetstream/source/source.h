@@ -42,9 +42,11 @@ struct sourcing_options {
     struct stream *stream; /* must be ready; borrowed for the engine's lifetime */
     slice account;         /* the account's name; copied, like the JetStream `domain`, which may be empty */
     slice domain;
-    slice mirrored;      /* the origin's identity if the history lacks it, or empty */
-    bool at_once;        /* the stream is new: skip the jitter that spreads the requests at startup */
-    bool scoped_replies; /* reply subjects name the origin and the consumer, so that permissions can too */
+    slice mirrored;        /* the origin's identity if the history lacks it, or empty */
+    bool at_once;          /* the stream is new: skip the jitter that spreads the requests at startup */
+    bool scoped_replies;   /* reply subjects name the origin and the consumer, so that permissions can too */
+    bool start_seq_once;   /* a source's opt_start_seq does not apply to an origin that was created again */
+    bool exclusive_copies; /* never take over the consumer of another live site (rival.c) */
     struct sourcing_sink sink;
 };
 

@@ -82,6 +82,13 @@ struct baseline {
     bool trimmed;   /* it had stored messages, and no longer had sequence 1 */
 };
 
+/* What an upstream knows about another site that uses its consumer (rival.c). */
+struct rival {
+    bool is_watched, yields;
+    int64_t counts_from; /* earlier acks prove nothing */
+    uint64_t delivered;  /* a consumer sequence since then, or UINT64_MAX */
+};
+
 struct upstream {
     struct sourcing *all;
     uint32_t slot;
@@ -109,7 +116,8 @@ struct upstream {
     struct codec_out superseded; /* the subject that deletes its consumer of another name, or empty */
     int64_t requested_at;        /* time of the last request, or STORE_TIME_NONE */
     unsigned fails;              /* consecutive failures */
-    unsigned unanswered;         /* consecutive requests that timed out */
+    struct rival rival;
+    unsigned unanswered; /* consecutive requests that timed out */
 
     /* Progress. */
     struct baseline baseline; /* valid until it has attached for the first time */
@@ -134,6 +142,7 @@ struct upstream {
     bool unrecorded; /* the stream's history may lack a change of its state */
     bool recreated;  /* the position has gone back, and nothing has been stored since */
     bool unawaited;  /* before `attached_at`, the origin may have dropped messages for lack of its consumer */
+    bool start_is_spent; /* its opt_start_seq referred to an origin that has been replaced */
     bool ignores_probes; /* its last reply followed a probe that timed out */
     const char *full;    /* the limit of this stream that refused the last message, or NULL */
     bool warned_of_dead_letters;
@@ -169,6 +178,12 @@ struct sourcing {
 static inline bool upstream_is_mirror(const struct upstream *in)
 {
     return in->name.len == 0;
+}
+
+/* Returns the opt_start_seq that applies to the present origin, or 0. */
+static inline uint64_t upstream_start_seq(const struct upstream *in)
+{
+    return in->start_is_spent ? 0 : in->config->opt_start_seq;
 }
 
 /* ---- names.c ---- */
@@ -213,7 +228,7 @@ bool source_reply_is_final(slice reply);
 struct attachment {
     uint64_t start;
     struct baseline baseline;
-    bool acknowledges, continues;
+    bool acknowledges, continues, start_is_spent, yields;
     slice stream;         /* that owns the consumer, or empty; a backup can be restored under another name */
     slice delete_subject; /* of upstream_delete_subject, or empty */
 };
@@ -239,6 +254,13 @@ void superseded_recover(struct upstream *, const struct attachment *);
 /* Sends or repeats the request that deletes that consumer. The upstream must be running. */
 void superseded_delete(struct upstream *);
 void superseded_on_reply(struct upstream *, const struct sourcing_msg *);
+
+/* ---- rival.c ---- */
+
+/* Handles the consumer's info, which the upstream has requested after a refusal. */
+void rival_on_info(struct upstream *, const struct sourcing_msg *, int64_t now);
+/* Sets the error of an upstream that yields. */
+void rival_explain(struct upstream *);
 
 /* ---- handover.c ---- */
 

@@ -81,7 +81,7 @@ static bool note_drop(struct upstream *in, uint64_t seq)
 {
     const struct sourcing *s = in->all;
     const struct stream_source *o = in->config;
-    uint64_t from = in->seq < o->opt_start_seq ? o->opt_start_seq : in->seq + 1;
+    uint64_t from = in->seq < upstream_start_seq(in) ? upstream_start_seq(in) : in->seq + 1;
     if (!in->unawaited || seq <= from || (in->seq == 0 && o->has_opt_start_time) ||
         (is_filtered(o) && in->state == UPSTREAM_RUNNING))
         return false;
@@ -242,18 +242,25 @@ bool source_mirrors_all(const struct stream_config *c)
            c->retention == RETENTION_LIMITS && js_metadata_get(&c->metadata, MIRROR_RESUME_KEY).len == 0;
 }
 
+static bool can_spend_start(const struct upstream *in)
+{
+    return in->all->options.start_seq_once && !upstream_is_mirror(in) && !in->config->has_consumer &&
+           upstream_start_seq(in) > 1;
+}
+
 void verify_begin(struct upstream *in, int64_t now)
 {
     if (upstream_is_mirror(in) && in->seq > 0 && in->last.seq != in->seq)
         (void)recall_mirrored(in, now); /* without the message, the probe decides */
-    bool known = in->seq > 0 && in->seq >= in->config->opt_start_seq && in->last.seq == in->seq &&
+    bool known = in->seq > 0 && in->seq >= upstream_start_seq(in) && in->last.seq == in->seq &&
                  in->last.latest != STORE_TIME_NONE && !upstream_is_resumed(in);
     in->check = (struct origin_check){.step = !known                     ? CHECK_DONE
                                               : in->config->has_consumer ? CHECK_REREAD
                                                                          : CHECK_PROBE};
     in->offered.len = 0;
     /* A refusal would stop a mirror with a position, and only a consumer's info shows a restored origin. */
-    if (!known && !upstream_takes_any_origin(in) && !(upstream_is_mirror(in) && in->seq > 0))
+    if (!known && !upstream_takes_any_origin(in) && !can_spend_start(in) &&
+        !(upstream_is_mirror(in) && in->seq > 0))
         codec_out_put(&in->offered, codec_out_slice(&in->identity));
 }
 
@@ -344,6 +351,8 @@ void upstream_diverged(struct upstream *in, const char *why, int64_t now)
                (const char *)in->config->name.ptr, (int)s->account.len, (const char *)s->account.ptr,
                (int)s->config->name.len, (const char *)s->config->name.ptr, why, in->seq);
     former_record(in, known_identity(in));
+    /* A restored origin has the old sequences, which the start is meant to leave out. */
+    in->start_is_spent |= can_spend_start(in) && upstream_has_other_identity(in) && !in->check.from_backup;
     in->seq = in->last.seq = in->delivery = 0;
     in->identity.len = 0;
     in->recreated = true;
@@ -419,7 +428,7 @@ bool verify_probe(struct upstream *in, uint64_t start, int64_t earliest, int64_t
     if (newer == STORE_OK || newer == STORE_AGAIN)
         return true;
     uint64_t common = upstream_is_mirror(in) ? 0 : last_common(in, start, earliest);
-    if (start < in->seq && common > 0 && common + 1 >= in->config->opt_start_seq) {
+    if (start < in->seq && common > 0 && common + 1 >= upstream_start_seq(in)) {
         resume_after(in, common);
         return true;
     }

@@ -26,6 +26,11 @@ static enum verdict admit_id(struct incoming *d)
     return rule_duplicate(d);
 }
 
+static enum verdict admit_id_first(struct incoming *d)
+{
+    return d->s->options.duplicates_first ? admit_id(d) : VERDICT_PASS;
+}
+
 static enum verdict admit_last_id(struct incoming *d)
 {
     return d->s->options.log.decides ? rule_expected_last_id(d) : VERDICT_PASS;
@@ -148,9 +153,10 @@ static const struct rule {
     {rule_expected_stream, BOTH | HEADERS},
     {rule_ttl_allowed, BOTH | HEADERS | CLIENTS},
     {admit_ttl, STAGED | HEADERS | CLIENTS}, /* direct: rule_ttl, just before the append */
-    /* A duplicate with a wrong expected sequence gets "duplicate" if it is staged, and 10071 if it is direct.
-     */
+    /* A duplicate with a wrong expected sequence gets "duplicate" if it is staged, and by default 10071 if it
+       is direct. */
     {admit_id, STAGED | HEADERS},
+    {admit_id_first, DIRECT | HEADERS | CLIENTS}, /* staged: admit_id */
     {rule_no_source, STAGED | HEADERS | CLIENTS},
     {rule_counter, STAGED},
     {admit_last_seq, STAGED | HEADERS},

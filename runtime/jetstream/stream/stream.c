@@ -258,15 +258,19 @@ struct stream *stream_new(const struct stream_options *o)
     }
     policy_start(s);
     make_chores(s);
-    s->view = (struct consumer_stream){.config = &s->config,
-                                       .created = o->created,
-                                       .wall_offset = o->wall_offset,
-                                       .account = codec_out_slice(&s->account),
-                                       .account_hash = codec_out_slice(&s->account_hash),
-                                       .domain = codec_out_slice(&s->domain),
-                                       .max_payload = o->max_payload,
-                                       .memory = o->memory,
-                                       .ack_v2 = o->ack_v2};
+    s->view =
+        (struct consumer_stream){.config = &s->config,
+                                 .created = o->created,
+                                 .wall_offset = o->wall_offset,
+                                 .account = codec_out_slice(&s->account),
+                                 .account_hash = codec_out_slice(&s->account_hash),
+                                 .domain = codec_out_slice(&s->domain),
+                                 .max_payload = o->max_payload,
+                                 .memory = o->memory,
+                                 .ack_v2 = o->ack_v2,
+                                 /* In a bucket, values expire by design. */
+                                 .expires_to_dead_letter = o->expires_to_dead_letter &&
+                                                           !slice_starts(s->config.name, SLICE_LIT("KV_"))};
     return s;
 }
 

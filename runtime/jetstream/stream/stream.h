@@ -225,7 +225,10 @@ struct stream_options {
     slice account;       /* the account's name */
     slice account_hash;  /* for consumer_stream.account_hash */
     bool ack_v2;         /* for consumer_stream.ack_v2 */
-    int64_t max_payload; /* the server's; bounds a rewritten counter message; 0 or less: no limit */
+    bool
+        duplicates_first; /* Without replicas too, a message's ID is checked before its expected sequences. */
+    bool expires_to_dead_letter; /* for consumer_stream.expires_to_dead_letter */
+    int64_t max_payload;         /* the server's; bounds a rewritten counter message; 0 or less: no limit */
     const struct memory_budget *memory; /* or NULL */
     int64_t max_pending;   /* the server's; bounds the bytes that one direct get sends; 0: 64 MiB */
     uint8_t hash_seed[16]; /* random */

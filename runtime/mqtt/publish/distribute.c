@@ -264,13 +264,14 @@ static slice expect_ack(struct mqtt_capture *hook)
     return reply;
 }
 
-static bool is_confirmed(struct mqtt_host *h, slice subject)
+static bool is_confirmed(const struct mqtt_account *a, slice subject)
 {
-    const struct mqtt_settings settings = mqtt_settings_now(h);
+    const struct mqtt_settings settings = mqtt_settings_now(a->host);
     bool found = false;
     for (size_t i = 0; !found && i < settings.confirmed_count; i++)
         found = codec_subject_matches(settings.confirmed[i], subject);
-    return found;
+    return found || (settings.cluster_captures != NULL &&
+                     settings.cluster_captures(settings.cluster_ctx, a->account->name, subject));
 }
 
 /* Publishes the live copy. `a`, unless it is NULL, waits for the stream that captures it. Only a reply
@@ -278,7 +279,7 @@ static bool is_confirmed(struct mqtt_host *h, slice subject)
 static void publish_live(const struct mqtt_publisher *s, struct message *m, struct mqtt_ack *a)
 {
     struct capture capture = {
-        {expect_ack}, s, a, .is_public = a != NULL && is_confirmed(s->account->host, m->subject)};
+        {expect_ack}, s, a, .is_public = a != NULL && is_confirmed(s->account, m->subject)};
     if (capture.is_public)
         m->reply = expect_ack(&capture.hook);
     s->from->capture = a != NULL && !capture.is_public ? &capture.hook : NULL;

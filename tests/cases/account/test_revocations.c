@@ -520,6 +520,30 @@ static void test_a_cluster_checks_the_wills_of_a_crashed_member(void)
     }
 }
 
+static void test_a_will_that_cannot_be_checked_can_be_discarded(void)
+{
+#define STRICT(password) USERS(USER(password), "") "\nhardening { discard_unchecked_wills: true }"
+    start(configure(STRICT("p")));
+    disconnect(connect_device("u", "p"), true);
+    expect_will(log_in("admin"), "cannot check its user");
+    end();
+    for (int has_same_hash = 0; has_same_hash < 2; has_same_hash++) {
+        struct sim_server *others[2];
+        start(member_config(1, STRICT(HASH)));
+        for (unsigned i = 0; i < COUNT(others); i++)
+            others[i] = sim_server_beside(
+                server, 1, member_config(i + 2, has_same_hash ? STRICT(HASH) : STRICT(OTHER_HASH)));
+        sim_server_run(server, 15 * SECOND);
+        join(1, GUEST_MQTT, "admin", NULL);
+        connect_device("u", "p");
+        sim_server_end(server, SIM_END_KILL);
+        server = others[0];
+        sim_server_run(server, 30 * SECOND);
+        expect_will(log_in("admin"), has_same_hash ? NULL : "cannot check its user");
+        end();
+    }
+}
+
 static const char *deletion_jwt(uint8_t account)
 {
     const struct jwt_head self = {.subject = slice_str(token_key(CODEC_NKEY_OPERATOR, TRUSTED)), .issued = 1};
@@ -591,5 +615,6 @@ static const struct unit_test tests[] = {
     UNIT_TEST(test_a_will_ends_with_the_issuer_of_its_callout),
     UNIT_TEST(test_a_hub_keeps_the_will_of_a_user_of_its_leaf_node),
     UNIT_TEST(test_a_cluster_checks_the_wills_of_a_crashed_member),
+    UNIT_TEST(test_a_will_that_cannot_be_checked_can_be_discarded),
 };
 UNIT_MAIN("revocations", tests)

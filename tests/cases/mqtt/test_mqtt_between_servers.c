@@ -58,6 +58,35 @@ static void a_puback_reports_what_the_stream_has_done_on_any_server(void)
     }
 }
 
+static void every_capturing_stream_of_a_cluster_confirms(void)
+{
+    const slice to_full = SLICE_LIT("\x32\7\0\1r\0\1\0x"), refusal = SLICE_LIT("\x40\3\0\1\x97");
+    while (count < 3)
+        add_server("confirm_captured: true", JETSTREAM ROUTES, count + 1, count == 0 ? 2u : 1u);
+    sim_server_run(servers[0], 15 * SECOND);
+    NEED(api_says(
+        "$JS.API.STREAM.CREATE.R",
+        "{\"name\":\"R\",\"subjects\":[\"r\"],\"num_replicas\":3,\"max_msgs\":3,\"discard\":\"new\"}",
+        "\"state\""));
+    NEED(api_says("$JS.API.STREAM.CREATE.N", "{\"name\":\"N\",\"subjects\":[\"n.>\"],\"no_ack\":true}",
+                  "\"state\""));
+    sim_server_run(servers[0], SECOND);
+    for (unsigned i = 0; i < count; i++) {
+        struct sim_client *c = log_in(i, (char)('a' + i), false);
+        publish(c, TO("r", 1), 'x', 1);
+        publish(c, TO("n/a", 1), 'x', 1);
+        publish(c, TO("other", 1), 'x', 1);
+    }
+    crash();
+    sim_server_run(servers[0], 30 * SECOND);
+    for (unsigned i = 0; i < count; i++)
+        CU_ASSERT_TRUE(exchange(log_in_v5(i), to_full, refusal));
+    NEED(api_says("$JS.API.STREAM.DELETE.R", "", "success"));
+    sim_server_run(servers[0], SECOND);
+    publish(log_in(1, 'z', false), TO("r", 1), 'x', 1);
+    end();
+}
+
 static void only_a_stream_confirms_a_message(void)
 {
     char reply[128];
@@ -248,6 +277,7 @@ static void a_value_that_crosses_a_subscribe_arrives_once(void)
 
 static const struct unit_test tests[] = {
     UNIT_TEST(a_puback_reports_what_the_stream_has_done_on_any_server),
+    UNIT_TEST(every_capturing_stream_of_a_cluster_confirms),
     UNIT_TEST(only_a_stream_confirms_a_message),
     UNIT_TEST(a_stream_that_is_down_gets_its_message_later),
     UNIT_TEST(a_crashed_members_messages_go_to_another_at_once),

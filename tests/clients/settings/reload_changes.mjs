@@ -108,7 +108,8 @@ export function changesOf(site) {
     add('proxies.trusted', LEAF, 'proxies.trusted.1', { key: site.proxies[0].getPublicKey() }, 'proxies');
 
     add('jetstream', LEAF, 'jetstream', {
-        max_memory_store: 1 << 27, max_file_store: 2 ** 31, stale_reads: false, balance_leaders: true, pin_settings: true, meta_compact: 10,
+        max_memory_store: 1 << 27, max_file_store: 2 ** 31, stale_reads: false, balance_leaders: true, pin_settings: true, keep_memory_streams: true,
+        meta_compact: 10,
         meta_compact_size: 1000, meta_compact_sync: true,
     });
     add('jetstream', LEAF, 'jetstream', { tier: undefined }, 'tier');
@@ -138,7 +139,8 @@ export function changesOf(site) {
     }, 'remote');
     add('mqtt', LEAF, 'mqtt', {
         ack_wait: '1m', max_ack_pending: 9, max_filters: 1, max_queued_messages: 9, max_queued_bytes: 1 << 20, queues_give_way_to_all: true,
-        ack_when_stream_full: true, confirmed_subjects: ['confirmed'], session_expiry: '1h', stream_replicas: 1, consumer_memory_storage: true,
+        ack_when_stream_full: true, confirm_captured: true,
+        confirmed_subjects: ['confirmed'], session_expiry: '1h', stream_replicas: 1, consumer_memory_storage: true,
         consumer_inactive_threshold: '1h',
     });
     return changes;

@@ -54,7 +54,14 @@ void js_clustered_remove_server(struct js_clustered *c, struct js_task *t)
     struct js_failure why = {0};
     raft_id id = find(c, &t->replace);
     bool loses_copies = id != 0 && !keeps_copies(c, id, t->replace.wait, &why);
-    if (loses_copies && t->replace.keep_copies) {
+    bool by_default =
+        c->node->options.keeps_last_copies && !t->replace.gives_up_copies && !t->replace.keep_copies;
+    if (loses_copies && by_default && c->lead != NULL)
+        log_wrn(c->node->options.log,
+                "JetStream keeps a server, because of keep_last_copies: %s. `midge cluster remove` and "
+                "`midge cluster evacuate` can override that",
+                why.text);
+    if (loses_copies && (t->replace.keep_copies || by_default)) {
         answer(c, t, &why);
         return;
     }

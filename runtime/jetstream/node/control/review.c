@@ -54,7 +54,7 @@ void group_members_review(struct js_shard *s)
         if (h->replica != NULL) {
             review(replica_member(h), lag, leads);
             check_copiers(h);
-            if (replica_is_broken(h->replica))
+            if (replica_is_broken(h->replica) || replica_lacks_tier(h->replica) || h->role.leaves_gets)
                 hosted_stream_wake(h); /* Whether it serves direct gets depends on the other members. */
         }
         stranded_review(h);

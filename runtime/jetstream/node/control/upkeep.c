@@ -3,6 +3,7 @@
 #include "base/fence.h"
 #include "jetstream/node/control/control.h"
 #include "store/subject_index.h"
+#include "jetstream/node/replica/replica.h"
 #include "tier/tier.h"
 
 #define MAINTAINED_MAX 64 /* streams that one tick maintains */
@@ -56,6 +57,8 @@ static void visit_stores(struct js_shard *s, int64_t now)
         if (status_of(h).backlog)
             js_shard_queue_upkeep(s, h);
         tier_watch_disk(hosted_stream_is_open(h) ? stream_tier(h->engine) : NULL);
+        if (h->replica != NULL && hosted_stream_is_open(h) && replica_lacks_tier(h->replica))
+            replica_check_lag(h->replica); /* A leader does not check in its turns. */
     }
 }
 

@@ -50,7 +50,8 @@ struct js_account {
     unsigned rounds_over_limit;
     bool reports_tiers;
 
-    struct js_account *next;
+    struct js_account *next; /* Any thread may follow the list and read the names. */
+    size_t name_len;
     uint8_t name[]; /* its key in js_node.accounts_by_name */
 };
 

@@ -80,7 +80,7 @@ struct js_node {
     struct js_shard *api_shard; /* the last shard; it runs on the API loop and has no streams */
     struct meta *meta;
     struct js_api *api;
-    struct js_account *accounts; /* a list of all; account.h */
+    _Atomic(struct js_account *) accounts; /* a list of all; account.h */
     struct names accounts_by_name;
     unsigned placed;          /* streams assigned to shards so far */
     atomic_uint open_jobs[2]; /* open jobs that run, on all shards; open_job.c */

@@ -208,6 +208,8 @@ static struct hosted_source *make(struct hosted_stream *h, int64_t now)
                                        .at_once = h->just_created || stream_created(h->engine) >
                                                                          stream_wall(h->engine, now) - YOUNG,
                                        .scoped_replies = h->shard->node->options.api_reply_v2,
+                                       .start_seq_once = h->shard->node->options.start_seq_once,
+                                       .exclusive_copies = h->shard->node->options.exclusive_copies,
                                        .sink = {.ctx = s,
                                                 .send = send_message,
                                                 .subscribe = subscribe,

@@ -203,13 +203,19 @@ static int64_t earlier(int64_t a, int64_t b)
     return a == STORE_TIME_NONE || (b != STORE_TIME_NONE && b < a) ? b : a;
 }
 
-/* Returns whether the replica cannot serve its stream: it has no room, or is not current. One that was opened
- * again does not know what it has missed before it has heard of a leader. */
+bool replica_lacks_tier(const struct replica *r)
+{
+    return stream_tier(r->member.stream->engine) != NULL &&
+           tier_service_is_unusable(r->member.node->options.tier);
+}
+
+/* Returns whether the replica cannot serve its stream: it has no room or tier, or is not current. One that
+ * was opened again does not know what it has missed before it has heard of a leader. */
 static bool is_lagging(const struct replica *r)
 {
     if (r->member.group == NULL)
         return false;
-    if (r->rest.rests ||
+    if (r->rest.rests || replica_lacks_tier(r) ||
         js_quota_is_reached(r->member.node, stream_config(r->member.stream->engine)->storage))
         return true;
     if (replica_leads(r))

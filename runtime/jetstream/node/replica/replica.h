@@ -118,6 +118,8 @@ bool replica_is_broken(const struct replica *);
 bool replica_has_proposals(const struct replica *);
 /* Records whether the replica is current, and returns that record. */
 const struct js_lag *replica_check_lag(struct replica *);
+/* Returns whether the stream has a tier, which this server cannot use. */
+bool replica_lacks_tier(const struct replica *);
 
 enum { HANDOVER_TAG = 17 }; /* of a stream replica's subscription to its channel */
 /* Returns how many messages this server has yet to send to that peer in a catch-up. */

@@ -253,6 +253,9 @@ static void come_back(struct replica_reads *r)
 /* A replica that cannot write hears of no leader, and its store may return errors. */
 static bool leaves_reads(const struct replica_reads *r)
 {
+    if (replica_lacks_tier(r->stream->replica) && !replica_leads(r->stream->replica) &&
+        js_group_prefers_peer(r->member->node->cluster, r->member->group))
+        return true;
     return r->damaged || (replica_is_broken(r->stream->replica) && !replica_leads(r->stream->replica) &&
                           js_group_has_sound_peer(r->member->node->cluster, r->member->group));
 }

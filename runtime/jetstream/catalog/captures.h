@@ -1,0 +1,13 @@
+/* captures.h: the one question that any thread may ask the catalog. It takes a short lock, and cannot fail.
+ */
+#ifndef JETSTREAM_CATALOG_CAPTURES_H
+#define JETSTREAM_CATALOG_CAPTURES_H
+
+#include <midge/slice.h>
+
+struct meta;
+
+/* Returns whether a stream of the account has the subject, and acknowledges what it stores. */
+bool meta_captures(struct meta *, slice account, slice subject);
+
+#endif
