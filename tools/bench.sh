@@ -10,9 +10,10 @@
 # Writes build/bench/raw.tsv, table.md and ratios.svg. The median of the rounds counts. Measure on a quiet machine.
 # `bench.sh speed` runs bench_speed.py instead: the headline loads, with Redis and the limit of the machine beside them.
 # `bench.sh slow-disk` runs tests/bench/slow_disk.py: four loads with an fsync of 4 ms.
+# `bench.sh cloud-disk` runs tests/bench/cloud_disk.py: a cluster with an fsync of 2 ms, in both modes of replica_ack.
 # `bench.sh service` runs tests/bench/service.py: the same jobs on both servers, on bad links and through outages.
 # `bench.sh instructions` runs tests/bench/instructions.py, which counts instructions with valgrind.
-# `bench.sh page` measures all of docs/performance.md, and writes build/bench/page.md. It, `speed` and `slow-disk` measure an optimized build.
+# `bench.sh page` measures all of docs/performance.md, and writes build/bench/page.md. It, `speed` and the two disks measure an optimized build.
 # `bench.sh chart` measures nothing: it redraws docs/performance.svg from the tables in docs/performance.md.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -45,14 +46,15 @@ if [ "${1:-}" = instructions ]; then
     tools/deps.sh bench
     exec tests/bench/instructions.py --midge "$midge" --baseline "$baseline" "${@:2}"
 fi
-if [[ ${1:-} =~ ^(page|speed|slow-disk)$ ]]; then
+if [[ ${1:-} =~ ^(page|speed|slow-disk|cloud-disk)$ ]]; then
     [ -n "${MIDGE:-}" ] || { ./build.sh build optimized programs tier-libnats && midge=$PWD/build/optimized/midge; }
-    ./build.sh build release {nats,js,cluster,fabric,mqtt,limit,keys,libnats}-load rolling-libnats
+    ./build.sh build release {nats,js,cluster,fabric,mqtt,limit,keys,libnats}-load rolling-libnats bench_cloud
     [ -x "$go" ] || tests/prepare.sh
     tests/certs.sh build/certs
     export MIDGE=$midge BASELINE=$baseline
     [ "$1" != speed ] || exec tools/bench_speed.py "${@:2}"
     [ "$1" != slow-disk ] || exec tests/bench/slow_disk.py --midge "$midge" --go "$go" "${@:2}"
+    [ "$1" != cloud-disk ] || exec tests/bench/cloud_disk.py --midge "$midge" --go "$go" "${@:2}"
     tools/deps.sh test bench
     tests/prepare.sh
     mkdir -p "$out"
@@ -61,6 +63,11 @@ if [[ ${1:-} =~ ^(page|speed|slow-disk)$ ]]; then
     {
         tools/bench_page.py
         tests/bench/slow_disk.py --midge "$midge" --go "$go"
+        for setup in '--fsync-ms 2' '--rtt-ms 1' '--fsync-ms 0'; do
+            printf '\ncloud-disk %s\n\n' "$setup"
+            # shellcheck disable=SC2086 # It is an option and its value.
+            tests/bench/cloud_disk.py --midge "$midge" --go "$go" $setup
+        done
         tests/bench/mqtt_fleet.py "$(PATH=$PATH:/usr/sbin command -v mosquitto)" "$midge"
         build/release/bench/keys-load --server "$midge" --go "$go" rate stuck
         LOOPS=2 node tests/tier/bench.mjs 512
