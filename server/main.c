@@ -9,6 +9,7 @@
 #include "net/env_uv.h"
 #include "server/config/flags.h"
 #include "server/heap/allocator.h"
+#include "server/process/disk_advice.h"
 #include "server/process/host_setup.h"
 #include "server/process/log_open.h"
 #include "server/process/loop_count.h"
@@ -431,6 +432,9 @@ static int check(struct program *p)
         fprintf(stderr, "nats-server: warning: %s\n", wrong);
     for (size_t i = 0; p->flags.values[FLAG_ADVICE].on && (wrong = options_hints(o, i)) != NULL; i++)
         fprintf(stderr, "nats-server: advice: %s\n", wrong);
+    char slow_disk[DISK_ADVICE_MAX];
+    if (p->flags.values[FLAG_ADVICE].on && disk_advice(o, slow_disk))
+        fprintf(stderr, "nats-server: advice: %s\n", slow_disk);
     fprintf(stderr, "nats-server: configuration file %.*s is valid (%.*s)\n", LOG_SLICE(o->config_file),
             LOG_SLICE(o->digest));
     options_free(o);

@@ -78,6 +78,10 @@ if [[ $parts == *" power "* ]]; then
         if [ "$(id -u)" = 0 ] && [ -e /dev/loop-control ] && command -v "mkfs.$system" >/dev/null; then
             campaign "power-$system" tests/tools/power_cuts.py "$build/midge" "$system" --seed "$first_seed" \
                 ${EARLIER_RELEASE:+--earlier "$EARLIER_RELEASE"}
+            for mode in synced written; do
+                campaign "power-$system-$mode" tests/tools/power_cuts.py "$build/midge" "$system" --seed "$first_seed" \
+                    --replica-ack "$mode"
+            done
         else
             echo "SKIP power-$system: it needs root, loop devices and mkfs.$system"
         fi

@@ -26,8 +26,17 @@ bool raft_is_holding(const struct raft *r)
     return r->held_count > 0;
 }
 
+/* Returns true for an acknowledgement that is sent to the leader of this term. */
+static bool is_acknowledgement(const struct raft *r, const struct raft_held *h)
+{
+    return h->type == RAFT_HELD_SEND && h->msg.type == RAFT_MSG_APPEND_RESPONSE &&
+           h->to.place == RAFT_TO_REPLY && h->term == r->term;
+}
+
+/* Where receipts commit, one fsync covers many entries. Only the last of those is acknowledged. */
 void raft_durable(struct raft *r, uint64_t op)
 {
+    struct raft_held last = {.index = 0};
     if (op > r->op)
         return;
     if (op > r->op_durable)
@@ -36,8 +45,13 @@ void raft_durable(struct raft *r, uint64_t op)
         struct raft_held h = r->held[r->held_first];
         r->held_first = (r->held_first + 1) & (r->held_cap - 1);
         r->held_count--;
-        release(r, &h);
+        if (r->cfg.commits_written && is_acknowledgement(r, &h) && h.index > last.index)
+            last = h;
+        else
+            release(r, &h);
     }
+    if (last.index > 0)
+        release(r, &last);
     raft_try_commit(r);
 }
 

@@ -47,7 +47,12 @@ uint64_t raft_append_own(struct raft *r, const struct raft_entry *entries, size_
     struct raft_effect *f = raft_emit(r, RAFT_DO_APPEND);
     f->index = end.index + 1;
     f->msg = msg;
+    raft_date_entry(r);
     raft_map_push(&r->log, r->term, raft_append_size(entries, count));
+    for (size_t i = 0; i < count; i++) {
+        if (entries[i].type != RAFT_NORMAL)
+            r->must_sync = r->log.last;
+    }
     r->initializing = false;
     raft_take_special(r, r->log.last, &msg.append, false);
     raft_send(r, RAFT_AT(RAFT_TO_APPEND), r->append_inbox, &msg)->index = end.index + 1;
@@ -179,7 +184,12 @@ void raft_try_commit(struct raft *r)
         return;
     if (raft_map_term(&r->log, n) != r->term && !RAFT_BUG(RAFT_BUG_COMMIT_OLD_TERM))
         return;
-    raft_commit_to(r, n);
+    raft_lead_commit(r, n);
+}
+
+void raft_lead_commit(struct raft *r, uint64_t index)
+{
+    raft_commit_to(r, index);
     if (r->role == RAFT_LEADER && r->commit == r->log.last)
         raft_heartbeat(r);
 }

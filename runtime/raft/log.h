@@ -39,6 +39,9 @@ struct raft_log {
     const struct raft_log_ops *ops;
     uint64_t first, last;
     int64_t read_wall; /* when the entry that was read last had been appended */
+    /* A start after a kill would find every entry, also those that are not synced. Only a log with a port
+     * sets this, and not while a cut or a block's key has yet to reach the journal. */
+    bool survives_kill;
 };
 
 /* Encryption at rest (log_keys.h). Copied. */

@@ -133,6 +133,21 @@ static int know_tail(struct file_log *l)
     return b->file != NULL ? 0 : storage_file_open(l->port, l->folder, b->number, false, &b->file);
 }
 
+/* Records that unsynced entries survive a kill only after the next sync. */
+static void await_journal(struct file_log *l)
+{
+    l->fresh_is_needed = true;
+    l->base.survives_kill = false;
+}
+
+/* A replay keeps the end of a block only if the journal's last write has appended to it (replay.h). So the
+ * first entry after a cut has to be synced, too. */
+static void note_cut(struct file_log *l)
+{
+    l->ends_in_cut = true;
+    await_journal(l);
+}
+
 /* With a journal the key's file follows the block's. A block without it reads as damaged, and was never
  * promised. */
 static int make_key(struct file_log *l, struct block *b)
@@ -149,6 +164,7 @@ static int make_key(struct file_log *l, struct block *b)
     if (l->port == NULL || l->syncs_keys)
         return files_errno(files_write(l->disk, path, bytes, l->port != NULL ? l->dir : NULL));
     storage_edits_add(l->edits, JOURNAL_PUT, path, NULL, 0, bytes);
+    await_journal(l);
     return 0;
 }
 
@@ -203,6 +219,9 @@ static int file_append(struct raft_log *base, slice body, int64_t wall_ns)
     if (rc != 0)
         return rc;
     b->dirty = true;
+    if (l->ends_in_cut)
+        await_journal(l);
+    l->ends_in_cut = false;
     ssize_t n = disk_pwrite(l->tail, rec, (size_t)size, b->size);
     if (n < 0)
         return (int)n;
@@ -283,18 +302,24 @@ int log_cut_tail(struct file_log *l, uint64_t size)
     return rc;
 }
 
-static int file_reset(struct raft_log *base, uint64_t index)
+static int remove_all(struct file_log *l, uint64_t index)
 {
-    struct file_log *l = CONTAINER_OF(base, struct file_log, base);
     while (l->block_count > 0) {
         int rc = log_remove_block(l, l->block_count - 1);
         if (rc != 0)
             return rc;
     }
     l->gone = l->place_count = 0;
-    base->first = index + 1;
-    base->last = index;
+    l->base.first = index + 1;
+    l->base.last = index;
     return 0;
+}
+
+static int file_reset(struct raft_log *base, uint64_t index)
+{
+    struct file_log *l = CONTAINER_OF(base, struct file_log, base);
+    note_cut(l);
+    return remove_all(l, index);
 }
 
 static int file_truncate(struct raft_log *base, uint64_t last)
@@ -306,6 +331,7 @@ static int file_truncate(struct raft_log *base, uint64_t last)
         return 0;
     if (last < base->first)
         return file_reset(base, last);
+    note_cut(l);
     struct place p = *place_of(l, last);
     while (last_block(l)->number != p.block) {
         int rc = log_remove_block(l, l->block_count - 1);
@@ -327,7 +353,7 @@ static int file_compact(struct raft_log *base, uint64_t index)
     if (index < base->first)
         return 0;
     if (index >= base->last)
-        return file_reset(base, index);
+        return remove_all(l, index);
     size_t n = (size_t)(index + 1 - base->first);
     l->gone += n;
     l->place_count -= n;
@@ -411,6 +437,7 @@ static void file_sync_begin(struct raft_log *base)
         struct log_runs done = l->out;
         l->out = l->fresh;
         l->fresh = done;
+        l->fresh_is_needed = false;
     }
 }
 
@@ -456,13 +483,16 @@ static bool file_sync_more(struct raft_log *base, struct raft_log_told *out)
         return false;
     l->write_cap = count < l->write_cap ? l->write_cap : 2 * count;
     l->writes = writes;
+    l->fresh_is_needed = false;
     *out = list_writes(l);
     return true;
 }
 
 static void file_sync_end(struct raft_log *base)
 {
-    log_runs_clear(&CONTAINER_OF(base, struct file_log, base)->out);
+    struct file_log *l = CONTAINER_OF(base, struct file_log, base);
+    log_runs_clear(&l->out);
+    base->survives_kill = !l->fresh_is_needed && !l->ends_in_cut;
 }
 
 /* Touches nothing that the owner changes, so the block is opened anew. It may be gone: then its entries are
@@ -558,6 +588,7 @@ int raft_log_open_files(const struct raft_log_files *config, struct raft_log **o
     }
     l->port = config->port; /* what was done until here is on the disk, and the journal has nothing of it */
     l->edits = config->edits;
+    l->ends_in_cut = true;
     l->syncs_keys = config->syncs_keys;
     *out = &l->base;
     return 0;

@@ -69,6 +69,8 @@ static bool take_record(struct file_log *l, const struct block *b, const struct 
         return true;
     if (!log_is_entry(r) || r->seq > l->base.last + 1)
         return false;
+    if (r->seq <= b->last) /* A power cut has undone the cut of this block. */
+        return false;
     if (r->seq <= l->base.last) { /* a removal was lost: the later block counts */
         l->place_count = (size_t)(r->seq - l->base.first);
         l->base.last = r->seq - 1;

@@ -47,6 +47,8 @@ struct file_log {
     char *folder;          /* the group's */
     struct log_runs fresh; /* what the next sync is to tell the journal */
     struct log_runs out;   /* what the storage has */
+    bool fresh_is_needed;  /* a replay of the journal could drop unsynced entries while it lacks `fresh` */
+    bool ends_in_cut;      /* nothing was appended since the last cut, or since the log was opened */
     struct storage_write *writes;
     size_t write_cap;
     struct disk_file *tail;  /* the last block, open for writing; NULL: not open */

@@ -74,11 +74,11 @@ int log_runs_cut(struct log_runs *r, struct storage_file *file, uint32_t block, 
     struct log_run *run;
     while ((run = find(r, block)) != NULL && run->at > size)
         remove_run(r, run);
-    if (run == NULL)
-        return push(r, file, block, size) == NULL ? -ENOMEM : 0;
-    if (size - run->at < run->bytes.len)
+    if (run != NULL && size - run->at < run->bytes.len)
         run->bytes.len = (size_t)(size - run->at);
-    return 0;
+    if (run != NULL && run->bytes.len == 0)
+        return 0;
+    return push(r, file, block, size) == NULL ? -ENOMEM : 0;
 }
 
 bool log_runs_move(struct log_runs *to, struct log_runs *from)

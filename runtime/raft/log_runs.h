@@ -26,7 +26,7 @@ struct log_runs {
  * bytes. Returns NULL on allocation failure. */
 struct byte_buf *log_runs_tail(struct log_runs *r, struct storage_file *file, uint32_t block, uint64_t at,
                                size_t size);
-/* It was cut to `size`. -ENOMEM. */
+/* Records that the block was cut to `size`, as a last run without bytes. Returns 0 or -ENOMEM. */
 int log_runs_cut(struct log_runs *r, struct storage_file *file, uint32_t block, uint64_t size);
 /* Moves all runs of `from` to the end of `to`. Calls no function of the storage. Returns false, and changes
  * nothing, on allocation failure. */

@@ -89,6 +89,9 @@ static int do_append(struct raft_node *n, const struct raft_effect *f)
     note_stored(n, &f->msg.append);
     if (n->host.stored != NULL)
         n->host.stored(n->ctx, f->index, &f->msg.append);
+    if (!n->has_unsynced)
+        n->unsynced_since = n->now;
+    n->has_unsynced = true;
     int rc = raft_log_append(n->log, encoded->bytes, n->wall);
     if (rc == 0 && !n->volatile_log)
         raft_recent_add(&n->recent, f->index, &f->msg.append, encoded->bytes, encoded->buffer);
@@ -100,6 +103,12 @@ static int do_append(struct raft_node *n, const struct raft_effect *f)
 
 static void do_send(struct raft_node *n, const struct raft_effect *f)
 {
+    if (f->msg.type == RAFT_MSG_APPEND_RESPONSE && f->msg.append_response.firm && !raft_node_is_firm(n)) {
+        struct raft_msg plain = f->msg;
+        plain.append_response.firm = false;
+        send(n, f->to, f->reply, encode(n, &plain));
+        return;
+    }
     bool is_encoded = n->appended.buffer != NULL && f->index > 0 && f->index == n->log->last;
     n->lent = is_encoded ? n->appended.buffer : NULL;
     send(n, f->to, f->reply, is_encoded ? n->appended.bytes : encode(n, &f->msg));
@@ -536,6 +545,8 @@ enum raft_rc raft_node_event(struct raft_node *n, const struct raft_event *e, ui
         n->online = e->on;
     if (e->type == RAFT_EV_RECEIPTS) /* The setting outlasts a reopening. */
         n->config.raft.sends_receipts = e->on;
+    if (e->type == RAFT_EV_COMMIT_WRITTEN)
+        n->config.raft.commits_written = e->on;
     if (n->later.failed)
         settle(n);
     if (n->later.failed)
@@ -571,6 +582,8 @@ bool raft_node_shared_message(struct raft_node *n, int64_t now, slice subject, s
                            .reply = raft_wire_address(reply, group_of(n)),
                            .msg = &m};
     struct raft_entry entry;
+    n->now = now;
+    e.firm = m.type == RAFT_MSG_APPEND_RESPONSE && raft_node_is_firm(n);
     if (m.type == RAFT_MSG_APPEND && raft_install_holds(n, &e, body))
         return true;
     if (m.type == RAFT_MSG_PROPOSAL) {

@@ -103,6 +103,9 @@ void raft_node_sync_submit(struct raft_node *n, void (*done)(void *ctx), void *c
 /* Adds what was asked for since then to that sync, if the storage has not begun it. Returns true if it has
  * done so; the host then owes no other sync. */
 bool raft_node_sync_extend(struct raft_node *n);
+/* Returns true if receipts may have committed entries that no sync covers yet. A host that closes the node
+ * and keeps its files makes one more sync first. */
+bool raft_node_owes_sync(const struct raft_node *n);
 bool raft_node_has_port(const struct raft_node *n);
 
 /* Save the upper layer's state at the applied index as a snapshot, synced, and compact the log. */

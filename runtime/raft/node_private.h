@@ -24,6 +24,7 @@ struct sync {
     struct storage_job job; /* first; with a port */
     bool out, log, vote;    /* out: between begin and end; the node must stay */
     uint64_t op;
+    int64_t since; /* when the oldest entry that it covers was written; without one, when it began */
     struct raft_promise promise;
     int rc;
     struct raft_files *files;
@@ -96,7 +97,10 @@ struct raft_node {
     uint64_t op;               /* the highest that waits for a sync; 0: none */
     bool sync_log, sync_vote;
     bool told_sync;
-    bool defers_sync; /* the present step asks the host for no sync */
+    bool has_unsynced; /* entries that no sync covers yet, of which the first was written at: */
+    int64_t unsynced_since;
+    bool sync_was_slow; /* the last one has ended more than RAFT_FIRM_FOR after its `since` */
+    bool defers_sync;   /* the present step asks the host for no sync */
     int64_t armed;
     struct sync sync; /* the one in work; while it is out that alone touches promise.idx and tav.idx */
     struct storage_port *port;
@@ -120,6 +124,9 @@ struct raft_node {
  * with it, and the caller must detach it from one of the two. */
 int raft_node_load(const struct raft_node_config *c, const struct raft_node *closed, int64_t now,
                    int64_t wall, struct raft_node **out);
+
+/* node_sync.c: returns true if a start after a kill would find the whole log, and its fsyncs keep up. */
+bool raft_node_is_firm(const struct raft_node *n);
 
 /* node_ahead.c: keeps or replays entries, after the append message `e` with that body was stepped. */
 void raft_ahead_after(struct raft_node *n, const struct raft_event *e, slice body);

@@ -19,6 +19,8 @@ bool raft_node_sync_begin(struct raft_node *n)
     n->sync.vote = n->sync_vote;
     n->sync.promise = n->asked;
     n->op = 0;
+    n->sync.since = n->sync.log && n->has_unsynced ? n->unsynced_since : n->now;
+    n->has_unsynced &= !n->sync.log;
     n->sync_log = n->sync_vote = false;
     if (n->sync.log)
         raft_log_sync_begin(n->log);
@@ -117,7 +119,7 @@ bool raft_node_sync_extend(struct raft_node *n)
         s->op = n->op;
         s->promise = n->asked;
         n->op = 0;
-        n->sync_log = n->told_sync = false;
+        n->sync_log = n->told_sync = n->has_unsynced = false;
         n->files.generation--; /* The new promise takes the slot of the one that it replaces. */
         int rc = add_promise(n, &told);
         assert(rc == 0); /* The submission has opened the file. */
@@ -135,6 +137,18 @@ void raft_node_leave_files(struct raft_node *n)
         (void)storage_edit_later(n->port, n->files.dir, &n->files.edits); /* Nothing was promised by them. */
 }
 
+bool raft_node_is_firm(const struct raft_node *n)
+{
+    bool lags = n->sync_was_slow || (n->sync.out && n->now - n->sync.since > RAFT_FIRM_FOR) ||
+                (n->has_unsynced && n->now - n->unsynced_since > RAFT_FIRM_FOR);
+    return !lags && n->error == 0 && n->log->survives_kill;
+}
+
+bool raft_node_owes_sync(const struct raft_node *n)
+{
+    return n->config.raft.commits_written && n->has_unsynced && n->sync_log && n->port != NULL;
+}
+
 bool raft_node_has_port(const struct raft_node *n)
 {
     return n->port != NULL;
@@ -145,6 +159,7 @@ void raft_node_sync_end(struct raft_node *n, int64_t now)
     struct raft_event e = {.type = RAFT_EV_DURABLE, .now = now, .op = n->sync.op};
     assert(n->sync.out);
     n->sync.out = false;
+    n->sync_was_slow = now - n->sync.since > RAFT_FIRM_FOR;
     if (n->port != NULL && n->sync.log)
         raft_log_sync_end(n->log);
     if (n->sync.rc != 0) {

@@ -141,7 +141,10 @@ static enum raft_rc message(struct raft *r, const struct raft_event *e)
         raft_recv_append(r, &m->append, e->to, e->reply);
         break;
     case RAFT_MSG_APPEND_RESPONSE:
-        raft_recv_append_response(r, &m->append_response, e->to, e->reply);
+        if (m->append_response.receipt)
+            raft_recv_receipt(r, &m->append_response, e->firm);
+        else
+            raft_recv_append_response(r, &m->append_response, e->to, e->reply);
         break;
     case RAFT_MSG_PROPOSAL: /* the driver gathers them: RAFT_EV_FORWARDED */
         break;
@@ -233,6 +236,14 @@ static void resubscribe(struct raft *r)
     }
 }
 
+static enum raft_rc propose(struct raft *r, const struct raft_event *e, struct raft_update *u)
+{
+    enum raft_rc rc = raft_propose(r, e->term, e->entries, e->count, &u->index);
+    if (rc == RAFT_OK && e->must_sync)
+        r->must_sync = r->log.last;
+    return rc;
+}
+
 static enum raft_rc dispatch(struct raft *r, const struct raft_event *e, struct raft_update *u)
 {
     switch (e->type) {
@@ -257,9 +268,13 @@ static enum raft_rc dispatch(struct raft *r, const struct raft_event *e, struct 
         raft_damaged(r, e->index);
         return RAFT_OK;
     case RAFT_EV_PROPOSE:
-        return raft_propose(r, e->term, e->entries, e->count, &u->index);
-    case RAFT_EV_FORWARDED:
-        return r->leading ? raft_propose(r, 0, e->entries, e->count, &u->index) : RAFT_NOT_LEADER;
+        return propose(r, e, u);
+    case RAFT_EV_FORWARDED: /* The engine cannot tell what another server proposes. */
+        return r->leading
+                   ? propose(
+                         r, &(struct raft_event){.entries = e->entries, .count = e->count, .must_sync = true},
+                         u)
+                   : RAFT_NOT_LEADER;
     case RAFT_EV_ADD_PEER:
         return raft_add_peer(r, e->peer);
     case RAFT_EV_REMOVE_PEER:
@@ -303,6 +318,9 @@ static enum raft_rc dispatch(struct raft *r, const struct raft_event *e, struct 
         return RAFT_OK;
     case RAFT_EV_RECEIPTS:
         r->cfg.sends_receipts = e->on;
+        return RAFT_OK;
+    case RAFT_EV_COMMIT_WRITTEN:
+        r->cfg.commits_written = e->on;
         return RAFT_OK;
     case RAFT_EV_HEARTBEAT:
         if (r->role != RAFT_LEADER)
@@ -444,15 +462,17 @@ bool raft_peer_at(const struct raft *r, size_t i, struct raft_peer_status *out)
     const struct raft_peer *p = &r->peers[i];
     bool leads = r->role == RAFT_LEADER;
     uint64_t last = p->match > p->reported ? p->match : p->reported;
+    uint64_t has = last > p->firm ? last : p->firm;
     *out = (struct raft_peer_status){
         .id = p->id,
         .member = raft_is_member(r, p->id) && raft_is_member_settled(r, p->id),
         .match = leads ? last : 0,
-        .lag = leads && r->commit > last ? r->commit - last : 0,
+        .lag = leads && r->commit > has ? r->commit - has : 0,
         .last_heard = p->heard,
         .awaited = r->forgot_vote && raft_is_member(r, p->id) && !p->answered,
         .caught_up = leads && raft_caught_up(r, p),
-        .current = leads ? p->match > 0 && p->match >= r->commit && r->now - p->heard < RAFT_QUORUM_CHECK
+        .current = leads ? p->match > 0 && (p->match >= r->commit || p->firm >= r->commit) &&
+                               r->now - p->heard < RAFT_QUORUM_CHECK
                          : p->id == r->leader && p->heard > 0 && r->now - p->heard <= 2 * RAFT_HEARTBEAT,
     };
     return true;

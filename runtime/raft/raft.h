@@ -14,7 +14,8 @@
  * into the system's cache. When one fails it does none of the effects behind it and reports
  * RAFT_EV_DISK_FAILED. Effects that carry an `op` ask for more: the driver reports RAFT_EV_DURABLE{op} when
  * they, and all before them, would survive a power cut. Before that the engine sends no vote, no success and
- * counts nothing of its own: whatever a peer was told is on the disk.
+ * counts nothing of its own: whatever a peer was told is on the disk. Receipts are the exception
+ * (receipts.c).
  *
  * The promise. RAFT_DO_PROMISE means: make the log durable, and remember beside it (checksummed) that entries
  * up to (term, index) were acknowledged. A member that starts with less than it promised knows that it lost
@@ -60,7 +61,8 @@
 #define RAFT_PEERS_MAX         1024u /* members of a group */
 #define RAFT_HELD_MAX          65536u /* messages that wait for the disk; more are dropped (the peer asks again) */
 #define RAFT_WRITTEN_MAX       128u /* uncommitted indexes above which there is no RAFT_NOTE_WRITTEN */
-#define RAFT_ASSIGNED_MAX      10u  /* servers of a stream or consumer, also during a move */
+#define RAFT_FIRM_FOR          (100 * RAFT_MS) /* a firm receipt counts so long, and allows so slow an fsync */
+#define RAFT_ASSIGNED_MAX      10u             /* servers of a stream or consumer, also during a move */
 #define RAFT_OTHERS_MAX        7u
 #define RAFT_INBOX_LEN         8
 #define RAFT_APPEND_MAX        ((32u << 20) - 64) /* bytes of an append entry: a record of the log has 32 MiB */
@@ -185,6 +187,7 @@ struct raft_append_response {
     raft_id peer;
     bool success;
     bool receipt; /* without `success`: the entry is written, but not durable yet (receipts.c) */
+    bool firm;    /* of a receipt: it may commit, because the entry survives a kill and its fsync is near */
 };
 
 enum raft_msg_type {
@@ -253,6 +256,7 @@ enum raft_event_type {
     RAFT_EV_RESOURCES,           /* on: the store's limits are exceeded */
     RAFT_EV_YIELD,               /* on: campaign only after the other members have had their chance */
     RAFT_EV_RECEIPTS,            /* on: replaces raft_config.sends_receipts */
+    RAFT_EV_COMMIT_WRITTEN,      /* on: replaces raft_config.commits_written */
     RAFT_EV_HEARTBEAT,           /* the upper layer wants one sent */
     RAFT_EV_CAMPAIGN,            /* the upper layer wants us to run soon: the preferred first leader */
     RAFT_EV_RESUBSCRIBE,         /* the traffic moves to another account */
@@ -268,6 +272,8 @@ struct raft_event {
     enum raft_event_type type;
     int64_t now; /* of every event */
     bool on;
+    bool must_sync; /* PROPOSE: receipts commit neither these entries, nor later ones before them */
+    bool firm;      /* MESSAGE: this member's own log would earn a firm receipt */
     raft_id peer;
     uint64_t op, term, index, applied, bytes;
     struct raft_addr to, reply;
@@ -356,6 +362,7 @@ struct raft_config {
     bool preferred;        /* chosen first leader: campaigns after 50 ms */
     bool volatile_log;     /* the log lives in memory: nothing is promised beyond a restart */
     bool sends_receipts;   /* a follower reports each entry before its fsync, too; see receipts.c */
+    bool commits_written;  /* an entry also commits when every member has written it; see receipts.c */
     uint64_t restart_term; /* the Unix time in ms, or 0; see rollback.c */
     /* 0, or under a memory limit the bytes that replace RAFT_CATCHUP_WINDOW. A follower then reports only
      * durable progress, because it keeps the rest in memory. */

@@ -12,7 +12,7 @@
  *     doubt.c              what a member may have forgotten
  *     roster.c             the members that a damaged log may no longer name
  *     rollback.c           a quorum that has gone back in time
- *     receipts.c           entries that a quorum has written, before their fsync
+ *     receipts.c           entries that members have written, before their fsync
  *     boot.c               no second first leader */
 #ifndef RAFT_RAFT_PRIVATE_H
 #define RAFT_RAFT_PRIVATE_H
@@ -58,6 +58,7 @@ struct raft_peer {
     int64_t heard;            /* 0: never */
     uint64_t match;           /* leader: our entries up to it are in its log, synced */
     uint64_t written;         /* leader: the index of its last receipt in this term */
+    uint64_t firm;            /* leader: likewise, of its last firm receipt */
     uint64_t reported;        /* leader: the last index that it told */
     uint64_t mark;            /* leader: what it must reach to be caught up */
     bool told;                /* leader: the upper layer knows of this non-member */
@@ -92,6 +93,12 @@ struct raft_held {
     uint64_t index; /* SEND of a success, PROMISE: dropped when the log was cut below */
     struct raft_addr to, reply;
     struct raft_msg msg;
+};
+
+/* Leader: it has appended the entries after `index` at this time or later. */
+struct raft_age {
+    uint64_t index;
+    int64_t since;
 };
 
 struct raft_roster {
@@ -185,8 +192,10 @@ struct raft {
     /* As leader. */
     uint64_t noop; /* our first entry of the term */
     int64_t leader_since;
-    bool leading;         /* the upper layer knows */
-    bool peer_state_owed; /* see repeat_members in change.c */
+    bool leading;           /* the upper layer knows */
+    bool peer_state_owed;   /* see repeat_members in change.c */
+    uint64_t must_sync;     /* the last entry that only a quorum's fsyncs may commit */
+    struct raft_age age[2]; /* the older one first */
     int64_t sent_at;
     uint64_t overruns;
 
@@ -308,6 +317,8 @@ uint64_t raft_append_own(struct raft *r, const struct raft_entry *entries, size_
 void raft_append_peer_state(struct raft *r, uint32_t size);
 void raft_heartbeat(struct raft *r);
 void raft_try_commit(struct raft *r);
+/* Commits the entries up to `index`, which is of this term, and announces that if the log ends there. */
+void raft_lead_commit(struct raft *r, uint64_t index);
 bool raft_has_quorum(const struct raft *r, int64_t within);
 bool raft_caught_up(const struct raft *r, const struct raft_peer *p);
 uint32_t raft_append_size(const struct raft_entry *entries, size_t count);
@@ -406,7 +417,10 @@ static inline int64_t raft_beat_before(int64_t at)
 /* ---- receipts.c ---- */
 /* Reports to the leader that the entry at `index` is written, if this member sends receipts. */
 void raft_send_receipt(struct raft *r, struct raft_addr leader, uint64_t index);
-/* Records a follower's receipt, and emits RAFT_NOTE_WRITTEN if a quorum has the whole log. */
-void raft_recv_receipt(struct raft *r, const struct raft_append_response *receipt);
+/* Records a follower's receipt. Commits what every member has written, if that is allowed, and emits
+ * RAFT_NOTE_WRITTEN if a quorum has the whole log. `own_is_firm` is raft_event.firm. */
+void raft_recv_receipt(struct raft *r, const struct raft_append_response *receipt, bool own_is_firm);
+/* Records the time of the entry that the leader is about to append. */
+void raft_date_entry(struct raft *r);
 
 #endif

@@ -1,19 +1,66 @@
 /* A receipt reports that a follower has written an entry, before the fsync that its acknowledgement waits
  * for.
  *
- * Receipts commit nothing, and are no sign of life. They serve effects that a crash may undo. A member votes
- * by the end of its log, durable or not. So an entry that a quorum has written in its own term is in the log
- * of every later leader, unless one of those members crashes or fails to write before its fsync. */
+ * A plain receipt commits nothing. It serves effects that a crash may undo. A member votes by the end of its
+ * log, durable or not. So an entry that a quorum has written in its own term is in the log of every later
+ * leader, unless one of those members crashes or fails to write before its fsync.
+ *
+ * With `commits_written` a receipt is *firm*: a start after a kill finds the entry, and the member's fsyncs
+ * keep up. The driver knows both, and withdraws the flag otherwise (node_sync.c). An entry commits when every
+ * member has it so. Each quorum then includes a member that still has the entry and refuses a candidate
+ * without it, unless a whole quorum has lost power before its fsyncs. rollback.c deals with that case.
+ *
+ * No receipt is a sign of life. */
 #include "raft/raft_private.h"
+
+static bool may_be_firm(const struct raft *r)
+{
+    return r->cfg.commits_written && r->cfg.managed && !r->cfg.volatile_log && !raft_forgot(r) &&
+           !raft_behind_promise(r);
+}
 
 void raft_send_receipt(struct raft *r, struct raft_addr leader, uint64_t index)
 {
-    if (!r->cfg.sends_receipts || leader.place != RAFT_TO_REPLY || r->forgot_vote)
+    if (!(r->cfg.sends_receipts || may_be_firm(r)) || leader.place != RAFT_TO_REPLY || r->forgot_vote)
         return;
     const struct raft_msg msg = {
         .type = RAFT_MSG_APPEND_RESPONSE,
-        .append_response = {.term = r->term, .index = index, .peer = r->cfg.id, .receipt = true}};
+        .append_response = {
+            .term = r->term, .index = index, .peer = r->cfg.id, .receipt = true, .firm = may_be_firm(r)}};
     raft_send(r, leader, RAFT_NOWHERE, &msg);
+}
+
+void raft_date_entry(struct raft *r)
+{
+    if (r->now - r->age[1].since <= RAFT_FIRM_FOR / 2)
+        return;
+    r->age[0] = r->age[1];
+    r->age[1] = (struct raft_age){r->log.last, r->now};
+}
+
+/* A member may have lost power since its receipt. The leader's own clock bounds how long ago that was,
+ * however long the receipt has travelled. */
+static bool is_recent(const struct raft *r, uint64_t index)
+{
+    const struct raft_age *age = &r->age[index > r->age[1].index];
+    return index > age->index && r->now - age->since <= RAFT_FIRM_FOR;
+}
+
+/* The leader's first entry and each change of members must be synced, so the members here are settled. */
+static void commit_written(struct raft *r)
+{
+    const struct raft_membership *members = raft_members_now(&r->members);
+    if (r->commit < r->must_sync || members->count != members->size || members->count < 2 ||
+        !raft_is_member(r, r->cfg.id) || r->rescue_until != RAFT_NEVER)
+        return;
+    uint64_t index = r->log.last;
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct raft_peer *p = raft_peer_of(r, members->ids[i]);
+        uint64_t has = members->ids[i] == r->cfg.id ? r->log.last : p != NULL ? p->firm : 0;
+        index = has < index ? has : index;
+    }
+    if (index > r->commit && is_recent(r, index))
+        raft_lead_commit(r, index);
 }
 
 static bool quorum_has_written(const struct raft *r, uint64_t index)
@@ -26,10 +73,18 @@ static bool quorum_has_written(const struct raft *r, uint64_t index)
     return count >= r->quorum;
 }
 
-void raft_recv_receipt(struct raft *r, const struct raft_append_response *receipt)
+void raft_recv_receipt(struct raft *r, const struct raft_append_response *receipt, bool own_is_firm)
 {
     struct raft_peer *p = raft_peer_of(r, receipt->peer);
-    if (p == NULL || !r->leading || receipt->term != r->term || receipt->index != r->log.last)
+    if (p == NULL || !r->leading || receipt->term != r->term || receipt->index > r->log.last)
+        return;
+    if (receipt->firm && receipt->index > p->firm && may_be_firm(r)) {
+        p->firm = receipt->index;
+        if (own_is_firm)
+            commit_written(r);
+        p = raft_peer_of(r, receipt->peer); /* A commit may have moved it. */
+    }
+    if (p == NULL || !r->leading || receipt->index != r->log.last)
         return;
     assert(raft_map_last_term(&r->log) == r->term);
     p->written = receipt->index;

@@ -17,10 +17,6 @@ void raft_recv_append_response(struct raft *r, const struct raft_append_response
 {
     if (r->role != RAFT_LEADER || a->peer == 0 || a->peer == r->cfg.id)
         return;
-    if (a->receipt) {
-        raft_recv_receipt(r, a);
-        return;
-    }
     if (to.place == RAFT_TO_PROGRESS) {
         raft_stream_progress(r, to, a->index, a->peer);
         return;

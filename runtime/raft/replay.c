@@ -9,6 +9,9 @@
 struct replay {
     struct raft_files *files;
     struct seqset touched; /* blocks */
+    /* The journal's last run has appended to this block, up to this size. 0: that run is a cut. */
+    uint32_t open_block;
+    uint64_t open_end;
 };
 
 static bool block_path(const struct raft_files *f, uint64_t number, char path[DISK_PATH_MAX])
@@ -17,9 +20,23 @@ static bool block_path(const struct raft_files *f, uint64_t number, char path[DI
     return n > 0 && n < DISK_PATH_MAX;
 }
 
-/* The block ends at the entry's place, and gets its bytes. */
+static int find_open_end(void *ctx, const struct journal_entry *e)
+{
+    struct replay *r = ctx;
+    if (e->block != 0) {
+        r->open_block = e->bytes.len > 0 ? e->block : 0;
+        r->open_end = e->offset + e->bytes.len;
+    }
+    return 0;
+}
+
+/* The block ends at the entry's place, and gets its bytes. Nothing touches the open block beyond the
+ * journal's end, because a kill during the replay must not lose those entries either. */
 static int put_run(struct replay *r, const struct journal_entry *e)
 {
+    bool is_open = e->block == r->open_block;
+    uint64_t room = !is_open ? UINT64_MAX : r->open_end > e->offset ? r->open_end - e->offset : 0;
+    size_t len = e->bytes.len < room ? e->bytes.len : (size_t)room;
     char path[DISK_PATH_MAX];
     struct disk_file *f;
     struct disk_stat st;
@@ -31,10 +48,10 @@ static int put_run(struct replay *r, const struct journal_entry *e)
     if (rc != 0)
         return rc;
     rc = disk_file_stat(f, &st);
-    if (rc == 0 && st.size > e->offset)
+    if (rc == 0 && st.size > e->offset && !is_open)
         rc = disk_truncate(f, e->offset);
-    if (rc == 0 && st.size >= e->offset && e->bytes.len > 0) { /* else it is damaged, and ends before this */
-        ssize_t n = disk_pwrite(f, e->bytes.ptr, e->bytes.len, e->offset);
+    if (rc == 0 && st.size >= e->offset && len > 0) { /* else it is damaged, and ends before this */
+        ssize_t n = disk_pwrite(f, e->bytes.ptr, len, e->offset);
         rc = n < 0 ? (int)n : 0;
     }
     disk_close(f);
@@ -105,7 +122,9 @@ int raft_replay(struct raft_files *files, struct storage_port *port)
     int trouble = renew_suspects(files, port);
     if (trouble != 0 || !storage_has_claims(port, files->dir))
         return trouble;
-    int rc = storage_claims(port, files->dir, put_entry, &r);
+    int rc = storage_claims(port, files->dir, find_open_end, &r);
+    if (rc == 0)
+        rc = storage_claims(port, files->dir, put_entry, &r);
     if (rc == 0)
         rc = renew_touched(&r);
     if (rc == 0)

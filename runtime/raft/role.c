@@ -132,8 +132,10 @@ void raft_become_leader(struct raft *r)
     r->leading = false;
     r->peer_state_owed = false;
     r->leader_since = r->now;
+    r->age[0] = r->age[1] = (struct raft_age){r->log.last, r->now};
     for (size_t i = 0; i < r->peer_count; i++) {
         r->peers[i].match = r->peers[i].written = r->peers[i].reported = r->peers[i].query_index = 0;
+        r->peers[i].firm = 0;
         r->peers[i].mark = r->log.last;
         r->peers[i].told = r->peers[i].waits = false;
     }

@@ -1,4 +1,5 @@
-/* Notices that a quorum has been rolled back, as when its disks are restored from snapshots.
+/* Notices that a quorum has been rolled back, as when its disks are restored from snapshots, or it has
+ * lost power just after its firm receipts (receipts.c).
  *
  * That quorum elects a leader without entries that another member has committed. Its history is the one that
  * goes on, because clients have used it since. Two rules make that so:
@@ -21,7 +22,9 @@ bool raft_entry_follows_start(const struct raft *r, uint64_t term, uint64_t inde
 uint64_t raft_next_term(const struct raft *r)
 {
     bool begins_again = r->cfg.managed && !r->cfg.volatile_log && (r->forgot_log || !r->preferred);
-    bool leaps = !r->had_leader && (r->log.last > 0 || begins_again) && r->cfg.restart_term > r->term;
+    /* A power cut can have taken committed entries, which a mere heartbeat does not bring back. */
+    bool may_lack_commits = !r->had_leader || (r->cfg.commits_written && r->matched_term == 0);
+    bool leaps = may_lack_commits && (r->log.last > 0 || begins_again) && r->cfg.restart_term > r->term;
     return leaps ? r->cfg.restart_term : r->term + 1;
 }
 

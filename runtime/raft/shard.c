@@ -521,6 +521,11 @@ static void free_group(struct raft_group *g)
     struct raft_shard *s = g->shard;
     net_disarm(s->loop, &g->timer);
     net_disarm(s->loop, &g->reopen);
+    if (!g->remove && raft_node_owes_sync(g->node) && raft_node_sync_begin(g->node)) {
+        g->syncing = true;
+        raft_node_sync_submit(g->node, on_synced, g);
+        return;
+    }
     if (raft_node_await_drafts(g->node, on_drafts_ended))
         return;
     if (!g->remove)

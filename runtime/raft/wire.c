@@ -8,8 +8,9 @@
 /* A flag of vote responses that only midge sends and reads, in reply to a request to clear a vote. */
 #define VOTE_CLEARED 0x80
 /* The value of `success` in a receipt. Other servers read a refusal without a reply subject, and ignore it.
- */
-#define RECEIPT 2
+ * Releases up to 0.5.0 do that with a firm one. */
+#define RECEIPT      2
+#define FIRM_RECEIPT 3
 /* More such flags; see raft_vote_response. The meaning of bit 2 depends on whether the vote is granted. */
 #define VOTE_BOUNDED      0x40
 #define VOTE_LOST_COPY    0x04
@@ -131,7 +132,9 @@ static bool decode_response(slice body, struct raft_msg *out)
                                                          .index = e.append_response.index,
                                                          .peer = id_of(e.append_response.peer),
                                                          .success = e.append_response.success == 1,
-                                                         .receipt = e.append_response.success == RECEIPT};
+                                                         .receipt = e.append_response.success == RECEIPT ||
+                                                                    e.append_response.success == FIRM_RECEIPT,
+                                                         .firm = e.append_response.success == FIRM_RECEIPT};
     return true;
 }
 
@@ -215,7 +218,9 @@ size_t raft_wire_encode(const struct raft_msg *m, uint8_t *out, size_t cap)
         e.append_response.term = m->append_response.term;
         e.append_response.index = m->append_response.index;
         memcpy(e.append_response.peer, &m->append_response.peer, CODEC_RAFT_ID_LEN);
-        e.append_response.success = m->append_response.receipt ? RECEIPT : m->append_response.success;
+        e.append_response.success = !m->append_response.receipt ? m->append_response.success
+                                    : m->append_response.firm   ? FIRM_RECEIPT
+                                                                : RECEIPT;
         break;
     case RAFT_MSG_PROPOSAL:
         e.kind = CODEC_RAFT_PROPOSAL;

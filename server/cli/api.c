@@ -224,6 +224,7 @@ void api_print_cluster(slice info)
         return;
     output_field("Cluster", json_get_text(info, "cluster.name"));
     output_field("Leader", leader.len > 0 ? leader : SLICE_LIT("none"));
+    output_field("Replica ack", json_get_text(info, "cluster.midge_replica_ack"));
     for (struct json_walk w = json_walk_of(json_get(info, "cluster.replicas")); json_next(&w);)
         output_field("Replica", cli_format("%.*s, %s, lag %lld", CLI_S(json_get_text(w.value, "name")),
                                            json_get_bool(w.value, "offline")   ? "offline"

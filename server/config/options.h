@@ -172,6 +172,7 @@ struct opt_jetstream {
     int64_t max_concurrent_io, meta_compact, meta_compact_size;
     bool meta_compact_sync;
     bool stale_reads;
+    bool acks_written; /* `replica_ack: written` */
     bool balance_leaders;
     bool pin_settings;
     bool keep_last_copies, keep_memory_streams, require_mounts;

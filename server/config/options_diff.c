@@ -783,6 +783,9 @@ static void compare_jetstream(struct compare *c)
     if (a->pin_settings != b->pin_settings)
         changed(c, OPTIONS_AREA_LABELS, "Reloaded: JetStream pin_settings = %s",
                 b->pin_settings ? "true" : "false");
+    if (a->acks_written != b->acks_written)
+        changed(c, OPTIONS_AREA_LABELS, "Reloaded: JetStream replica_ack = %s",
+                b->acks_written ? "written" : "synced");
     if (a->balance_leaders != b->balance_leaders)
         changed(c, OPTIONS_AREA_LABELS, "Reloaded: JetStream balance_leaders = %s",
                 b->balance_leaders ? "true" : "false");

@@ -125,6 +125,17 @@ static bool set_cipher(struct opt_reader *r, void *into, const struct cfg_entry 
     return true;
 }
 
+static bool set_replica_ack(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    slice s;
+    if (!opt_string(r, e->value, &s))
+        return false;
+    js_of(into)->acks_written = is_word(s, "written");
+    if (!is_word(s, "written") && !is_word(s, "synced"))
+        opt_error(r, e->value, "replica_ack must be \"synced\" or \"written\", not %s", opt_quote(r, s));
+    return true;
+}
+
 static bool set_unique_tag(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     slice s;
@@ -362,6 +373,11 @@ static const struct opt_key keys[] = {
             "midge only. Let a replica that cannot reach a quorum answer direct gets and info requests, with "
             "the header "
             "`Midge-Stale: true`; if false it refuses them."),
+    OPT_KEY("replica_ack", OPT_SET("string", set_replica_ack), OPT_UNSET("`synced`"),
+            OPT_REACH(OPT_LIVE, OPT_UNRELATED),
+            "midge only. With `written`, a replicated stream or consumer confirms a change as soon as every "
+            "replica has "
+            "written it, before the fsyncs. See [the modes](durability.md#the-modes)."),
     OPT_KEY("balance_leaders", OPT_FIELD(OPT_BOOL, balance_leaders), OPT_DEFAULT(false),
             OPT_REACH(OPT_LIVE, OPT_UNRELATED),
             "midge only. Let the leaders of streams and consumers even out among the servers that have this "

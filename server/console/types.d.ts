@@ -47,6 +47,7 @@ interface ClusterInfo {
     name?: string;
     leader?: string;
     replicas?: { name: string; current: boolean; offline?: boolean }[];
+    midge_replica_ack?: string;
 }
 
 interface SourceInfo {

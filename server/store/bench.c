@@ -119,10 +119,18 @@ static enum store_rc all_of_it(struct run *r)
         rc = read_all(r);
     if (rc == STORE_OK)
         rc = reopen(r);
+    double began = seconds();
     if (rc == STORE_OK)
         rc = appends(r, "durable append, one by one", synced, 1);
+    double fsync_ms = (seconds() - began) * 1e3 / (double)synced;
     if (rc == STORE_OK)
         rc = appends(r, "durable append, groups of 512", t->count, 512);
+    if (rc == STORE_OK && t->format == TOOL_TEXT && fsync_ms >= 1)
+        fprintf(t->out,
+                "\nA client that waits for each ack waits %.1f ms for this disk. With three replicas,\n"
+                "`replica_ack: written` replies before the fsync, and still loses nothing when one server\n"
+                "loses power. docs/durability.md compares the modes.\n",
+                fsync_ms);
     if (r->store != NULL && rc == STORE_OK)
         rc = store_destroy(r->store);
     return rc;

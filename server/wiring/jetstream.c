@@ -270,6 +270,7 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
                        .max_ha_assets = js->limits.max_ha_assets,
                        .unique_tag = js->unique_tag,
                        .no_stale_reads = !js->stale_reads,
+                       .acks_written = js->acks_written,
                        .balances_leaders = js->balance_leaders,
                        .meta_entries = js->meta_compact,
                        .meta_bytes = js->meta_compact_size,
@@ -311,6 +312,7 @@ void jetstream_reload(struct js_node *n, const struct options *o, struct log *lo
         .meta_entries = js->meta_compact,
         .meta_bytes = js->meta_compact_size,
         .no_stale_reads = !js->stale_reads,
+        .acks_written = js->acks_written,
         .balances_leaders = js->balance_leaders,
     };
     if (js->enabled && js->store_dir.len > 0 && !slice_eq_str(js->store_dir, now->dir))

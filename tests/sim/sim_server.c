@@ -184,7 +184,7 @@ static void wait_for_port(struct sim_server *s)
 }
 
 /* Nothing that is left of the process reaches anybody. */
-static void cut_off(struct sim_server *s, enum sim_end how)
+void sim_server_cut_off(struct sim_server *s, enum sim_end how)
 {
     s->env->is_server = false;
     sim_host_power(s->host, false);
@@ -202,7 +202,7 @@ static void on_disk_call(void *ctx, enum sim_disk_op op, const char *path, uint6
     (void)path;
     (void)bytes;
     if (s->end_in > 0 && (SIM_CHANGING_OPS & SIM_OP(op)) != 0 && --s->end_in == 0)
-        cut_off(s, s->end);
+        sim_server_cut_off(s, s->end);
 }
 
 void sim_server_end_at(struct sim_server *s, enum sim_end how, uint64_t n)
@@ -253,7 +253,7 @@ void sim_server_end(struct sim_server *s, enum sim_end how)
 {
     s->end_in = 0;
     if (how != SIM_END_STOP && !sim_server_is_cut_off(s))
-        cut_off(s, how);
+        sim_server_cut_off(s, how);
     end(s);
     sim_run(s->deployment->world, SECOND);
     sim_env_free(s->env);

@@ -52,6 +52,9 @@ enum sim_end {
 /* It ends now, if its disk is not off already, which takes a second. Unless it is stopped in order, nobody
  * hears of it before sim_server_again. */
 void sim_server_end(struct sim_server *s, enum sim_end how);
+/* Turns its disk and network off now (not SIM_END_STOP), and lets no time pass, so that several servers can
+ * end in one instant. sim_server_end has to follow. */
+void sim_server_cut_off(struct sim_server *s, enum sim_end how);
 /* It ends (not SIM_END_STOP) in the n-th call that changes the disk, from now; 0: never. Then the disk is
  * off, and sim_server_end has to follow. */
 void sim_server_end_at(struct sim_server *s, enum sim_end how, uint64_t n);

@@ -21,6 +21,7 @@
 #include "simulations/share/share_sim.h"
 #include "simulations/snapshot/snapshot_sim.h"
 #include "simulations/tier/tier_sim.h"
+#include "simulations/written/written_sim.h"
 #include "store/file_store.h"
 
 #include <string.h>
@@ -53,6 +54,7 @@ static const struct {
     {"frozen", frozen_sim},
     {"api-target", api_target_sim},
     {"failed-disk", failed_disk_sim},
+    {"written", written_sim},
 };
 enum { SIMULATIONS = sizeof simulations / sizeof simulations[0] };
 

@@ -135,4 +135,8 @@ struct consumer_group_status {
 };
 void consumer_group_status(const struct consumer_group *, struct consumer_group_status *);
 
+/* [within sink.propose] Returns whether a power cut must not undo these proposals once they are committed,
+ * whatever `replica_ack` says: they have a reset or a new configuration. */
+bool consumer_group_must_sync(const struct consumer_group *);
+
 #endif

@@ -50,6 +50,7 @@ static void on_decided(void *ctx, const struct consumer_entry *e)
         break;
     case CONSUMER_ENTRY_RESET:
         entry_put_reset(&g->out, e->stream, SLICE_EMPTY);
+        g->out_must_sync = true;
         break;
     }
     out_end(g, at);
@@ -87,6 +88,7 @@ void consumer_group_record_rules(struct consumer_group *g)
     const struct remark r = {REMARK_RULES, REMARK_ONLY, .a = g->options.rules};
     if (!group_leads(g) || remarks_get(&consumer_store_state(g->ahead)->remarks, r.kind, r.key).a == r.a)
         return;
+    g->out_must_sync = true;
     if (consumer_store_remark(g->ahead, &r) == STORE_OK)
         on_remarked(g, &r);
     else
@@ -115,8 +117,14 @@ void consumer_group_propose(struct consumer_group *g)
     if (list == NULL || g->sink.propose(g->sink.ctx, g->lead.term, list, count) != RAFT_OK)
         g->sink.step_down(g->sink.ctx); /* the consumer knows more than the log will */
     free(list);
+    g->out_must_sync = false;
     g->out_count = 0;
     g->out.len = 0;
+}
+
+bool consumer_group_must_sync(const struct consumer_group *g)
+{
+    return g->out_must_sync;
 }
 
 /* ---- what waits ---- */

@@ -48,6 +48,7 @@ struct consumer_group {
     uint64_t written;            /* how many of those a quorum has written, as far as it was reported */
     struct byte_buf out;         /* this turn's proposals, each after a u32 length */
     size_t out_count;
+    bool out_must_sync; /* see consumer_group_must_sync */
     struct held *held, *last_held;
     size_t held_bytes;
     bool full;   /* deliveries are paused because too many bytes are held */

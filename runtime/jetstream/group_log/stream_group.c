@@ -76,6 +76,11 @@ bool stream_group_has_proposals(const struct stream_group *g)
     return g->out_count > 0;
 }
 
+bool stream_group_must_sync(const struct stream_group *g)
+{
+    return g->out_must_sync;
+}
+
 bool stream_group_is_leaving(const struct stream_group *g)
 {
     return g->leaving;
@@ -209,6 +214,7 @@ static bool propose_one(struct stream_group *g, const struct stream_entry *e)
     size_t at;
     if (!out_begin(g, &at))
         return false;
+    g->out_must_sync |= e->kind == STREAM_PURGE || (e->kind == STREAM_REMOVE && e->erase);
     put_entry(g, &g->out, e);
     if (out_end(g, at))
         return true;
@@ -300,7 +306,7 @@ bool stream_group_purge(struct stream_group *g, const struct entry_purge *p)
     if (!out_begin(g, &at))
         return false;
     mine.last = g->next - g->failed;
-    g->removal_proposed = true;
+    g->removal_proposed = g->out_must_sync = true;
     entry_put_purge(&g->out, &mine);
     return out_end(g, at);
 }
@@ -311,6 +317,7 @@ bool stream_group_remove(struct stream_group *g, const struct entry_remove *r)
     if (!out_begin(g, &at))
         return false;
     g->removal_proposed |= r->seq > 0;
+    g->out_must_sync |= !r->no_erase;
     entry_put_remove(&g->out, r);
     return out_end(g, at);
 }
@@ -358,6 +365,7 @@ static void propose_all(struct stream_group *g)
             refuse(g, take_bytes(&r, take_u32(&r)));
     }
     free(list);
+    g->out_must_sync = false;
     g->out_count = 0;
     g->out.len = 0;
     if (g->out.cap > OUT_KEPT)

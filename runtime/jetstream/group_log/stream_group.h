@@ -239,4 +239,8 @@ void stream_group_status(const struct stream_group *, struct stream_group_status
 /* Returns how many messages a catch-up still has to transfer to the peer, or 0 if it has none. */
 uint64_t stream_group_lag(const struct stream_group *, slice peer);
 
+/* [within sink.propose] Returns whether a power cut must not undo these proposals once they are committed,
+ * whatever `replica_ack` says: they have a purge, an erase, a new configuration or a leader's first entry. */
+bool stream_group_must_sync(const struct stream_group *);
+
 #endif

@@ -141,6 +141,9 @@ static bool propose(struct stream_group *g, int64_t now)
                                    .no_erase = true,
                                    .policy = buf_view(&bytes)};
     bool done = !bytes.failed && stream_group_remove(g, &e);
+    /* An entry that only brings the time for an expiry repeats the policy in force. */
+    g->out_must_sync |=
+        done && (g->policy.term != g->lead.term || g->policy.meta_index != g->policy.proposed_index);
     buf_free(&bytes);
     return done;
 }

@@ -80,6 +80,7 @@ struct stream_group {
     size_t out_count;
     uint64_t out_from; /* `next` before the first of them */
     uint64_t out_batch;
+    bool out_must_sync;          /* see stream_group_must_sync */
     char refusal[ENTRY_WHY_MAX]; /* see stream_group_refusal */
     bool one_by_one, snapshots_sources, decides;
     struct {

@@ -34,6 +34,7 @@ struct js_node_clustering {
     bool snapshots_sources; /* feature flag js_snapshot_sources */
     bool no_ranges;         /* feature flag js_raft_delete_range is off, for the sake of older servers */
     bool no_stale_reads;    /* a replica without a leader refuses reads */
+    bool acks_written;      /* `replica_ack: written` */
     bool balances_leaders;  /* raft_groups/balance.h */
     bool has_hub;           /* this server is a leaf node, and may extend its hub's JetStream */
     /* [any loop] Returns whether this server has a connection to another one. */
@@ -105,7 +106,7 @@ struct js_node_limits {
     bool queues_give_way_to_all, pins_settings;
     struct js_batch_limits batches;
     int64_t max_ha_assets, meta_entries, meta_bytes; /* as in struct js_node_clustering */
-    bool no_stale_reads, balances_leaders;
+    bool no_stale_reads, acks_written, balances_leaders;
 };
 /* [any] Copies the limits, which the API loop applies soon. Returns false on allocation failure, and then
  * changes nothing. */

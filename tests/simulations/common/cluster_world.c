@@ -196,9 +196,10 @@ void world_open(struct cluster_world *w, uint64_t seed)
         snprintf(w->configs[i], sizeof w->configs[i],
                  "server_name: s%u\nlisten: \"10.0.0.%u:4222\"\nping_interval: \"10s\"\n"
                  "cluster { name: c, listen: \"10.0.0.%u:6222\", routes: [%s] }\n"
-                 "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G }\n"
+                 "jetstream { store_dir: \"/data\", max_mem: 64M, max_file: 1G%s }\n"
                  "accounts { $SYS { users: [{user: s, password: s}] } }\n%s",
-                 i + 1, i + 1, i + 1, routes, w->log != NULL ? "debug: true\n" : "");
+                 i + 1, i + 1, i + 1, routes, w->jetstream != NULL ? w->jetstream : "",
+                 w->log != NULL ? "debug: true\n" : "");
         unsigned loops = 1 + (unsigned)((seed + i) % 3);
         w->servers[i] = i == 0 ? sim_server_with_disk(seed, loops, w->configs[i])
                                : sim_server_beside(w->servers[0], loops, w->configs[i]);

@@ -16,11 +16,12 @@
 enum { WORLD_SERVERS = 5 /* at most */ };
 
 struct cluster_world {
-    /* The caller sets the first four fields before world_open, and zeroes the rest. */
+    /* The caller sets the first five fields before world_open, and zeroes the rest. */
     unsigned size;
     FILE *log; /* NULL: none */
     /* A server that ends may lose its disk. No other one does until its health check has passed. */
     bool wipes;
+    const char *jetstream; /* NULL, or more keys for that block, each after a comma */
     void (*take)(struct cluster_world *, struct sim_client *, const struct sim_frame *);
 
     struct sched *sched;

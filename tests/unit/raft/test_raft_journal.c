@@ -436,7 +436,119 @@ static void large_entries_of_one_sync_survive_in_the_journal(void)
     CU_ASSERT(most_writes > 6); /* Twenty entries lie in at most four blocks. */
 }
 
+static void restart(struct server *s, struct group *g, uint64_t base, bool encrypted)
+{
+    if (g->out)
+        storage_wait(s->port); /* It fails, because the disk is off. */
+    group_close(g);
+    server_down(s);
+    sim_disk_start(s->sim);
+    server_up(s);
+    group_open(g, s, 0, base, encrypted);
+}
+
+/* Whatever the log had when it last said `survives_kill` is there after a kill, unless it was cut since. */
+static void a_written_entry_survives_a_kill(void)
+{
+    unsigned unsynced = 0;
+    for (uint64_t seed = 1; seed <= 600; seed++) {
+        struct server s;
+        struct group g;
+        struct model m = {.first = 1}, firm = m;
+        uint64_t synced = 0;
+        server_new(&s, seed, 20000);
+        group_open(&g, &s, 0, 0, seed % 2 == 0);
+        for (unsigned step = 1, end = 2 + (unsigned)sched_below(s.sched, 100); step < end; step++) {
+            CU_ASSERT_EQUAL_FATAL(change(&g, &m, step), 0);
+            if (g.out && sched_below(s.sched, 2) == 0) {
+                storage_wait(s.port);
+            } else if (!g.out && sched_below(s.sched, 4) == 0) {
+                synced = m.last;
+                group_submit(&g);
+            }
+            if (g.log->survives_kill)
+                firm = m;
+            firm.last = m.last < firm.last ? m.last : firm.last;
+        }
+        sim_disk_kill(s.sim);
+        restart(&s, &g, m.first - 1, seed % 2 == 0);
+        for (uint64_t i = m.first; i <= firm.last; i++) {
+            slice body;
+            CU_ASSERT_EQUAL_FATAL(raft_log_read(g.log, i, &body), 0);
+            CU_ASSERT_FATAL(slice_eq(body, body_of(i, firm.attempt[i])));
+        }
+        unsynced += firm.last > synced;
+        group_close(&g);
+        server_free(&s);
+    }
+    CU_ASSERT(unsynced > 100);
+}
+
+/* The power cut may undo the truncation of the file, whose old entries then follow the new ones. */
+static void entries_behind_a_recorded_cut_stay_away(void)
+{
+    static const uint8_t zeros[400];
+    for (uint64_t seed = 1; seed <= 100; seed++) {
+        struct server s;
+        struct group g;
+        slice body;
+        server_new(&s, seed, 0);
+        s.block_size = 100000;
+        group_open(&g, &s, 0, 0, false);
+        for (uint64_t i = 1; i <= 4; i++) /* The third record has twice the size of those that replace it. */
+            CU_ASSERT_EQUAL(raft_log_append(g.log, slice_make(zeros, i == 3 ? 230 : 100), 1), 0);
+        if (seed % 4 < 2)
+            CU_ASSERT_EQUAL(group_sync(&g), 0);
+        CU_ASSERT_EQUAL(raft_log_truncate(g.log, 2), 0);
+        for (uint64_t i = 3; seed % 2 == 0 && i <= 4; i++)
+            CU_ASSERT_EQUAL(raft_log_append(g.log, slice_make(zeros, 100), 2), 0);
+        CU_ASSERT_EQUAL(group_sync(&g), 0);
+        sim_disk_crash(s.sim);
+        restart(&s, &g, 0, false);
+        CU_ASSERT_EQUAL(g.log->last, seed % 2 == 0 ? 4 : 2);
+        CU_ASSERT(raft_log_read(g.log, g.log->last, &body) == 0 &&
+                  g.log->read_wall == (seed % 2 == 0 ? 2 : 1));
+        group_close(&g);
+        server_free(&s);
+    }
+}
+
+static void a_queued_sync_takes_later_entries(void)
+{
+    struct server s;
+    struct group g;
+    struct raft_log_told told;
+    slice body;
+    server_new(&s, 1, 0);
+    s.block_size = 100000;
+    group_open(&g, &s, 0, 0, false);
+    CU_ASSERT_EQUAL(raft_log_append(g.log, body_of(1, 0), 1), 0);
+    group_submit(&g);
+    const struct storage_write promise = g.job.writes[g.job.write_count - 1];
+    for (uint64_t i = 2; i <= 70; i++) {
+        CU_ASSERT_EQUAL(raft_log_append(g.log, body_of(i, 0), 1), 0);
+        CU_ASSERT_FATAL(storage_lock_queued(&g.job));
+        if (raft_log_sync_more(g.log, &told)) {
+            told.writes[told.count] = promise;
+            g.job.writes = told.writes;
+            g.job.write_count = told.count + 1;
+        }
+        storage_unlock_queued(&g.job);
+    }
+    storage_wait(s.port);
+    CU_ASSERT(g.rc == 0 && g.job.write_count == 65 && !storage_lock_queued(&g.job));
+    sim_disk_crash(s.sim);
+    restart(&s, &g, 0, false);
+    for (uint64_t i = 1; i <= 64; i++)
+        CU_ASSERT(raft_log_read(g.log, i, &body) == 0 && slice_eq(body, body_of(i, 0)));
+    group_close(&g);
+    server_free(&s);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_written_entry_survives_a_kill),
+    UNIT_TEST(entries_behind_a_recorded_cut_stay_away),
+    UNIT_TEST(a_queued_sync_takes_later_entries),
     UNIT_TEST(large_entries_of_one_sync_survive_in_the_journal),
     UNIT_TEST(peers_that_change_twice_before_a_sync),
     UNIT_TEST(many_new_groups_take_one_sync),

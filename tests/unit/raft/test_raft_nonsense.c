@@ -419,9 +419,13 @@ static void draw_message(struct drawn *d, struct sched *s, const struct raft *r,
         draw_entries(d, s);
         break;
     case RAFT_MSG_APPEND_RESPONSE:
-        d->m.append_response = (struct raft_append_response){
-            sched_below(s, 2) == 0 ? raft_term_at(r, index) : number(s, st.term), index, anybody(s),
-            sched_below(s, 2) == 0, false};
+        d->m.append_response = (struct raft_append_response){sched_below(s, 2) == 0 ? raft_term_at(r, index)
+                                                                                    : number(s, st.term),
+                                                             index,
+                                                             anybody(s),
+                                                             sched_below(s, 2) == 0,
+                                                             false,
+                                                             false};
         d->m.append_response.receipt = !d->m.append_response.success && sched_below(s, 3) == 0;
         break;
     default:

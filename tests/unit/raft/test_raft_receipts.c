@@ -1,4 +1,4 @@
-/* Receipts: a follower reports an entry before its fsync, and the leader commits nothing by that. */
+/* Receipts: a follower reports an entry before its fsync, and the leader commits only by firm ones. */
 #include "raft/wire.h"
 #include "unit.h"
 #include "unit/raft/raft_probe.h"
@@ -76,7 +76,116 @@ static void stalled_disks_end_the_reports(void)
     probe_free(p);
 }
 
+/* Passes a firm receipt to the leader, and returns its commit index. */
+static uint64_t commit_after(struct probe *p, char from, uint64_t index, bool own_is_firm)
+{
+    const struct raft_msg m = {
+        .type = RAFT_MSG_APPEND_RESPONSE,
+        .append_response = {
+            .term = 3, .index = index, .peer = probe_id(from), .receipt = true, .firm = true}};
+    probe_step(
+        p, (struct raft_event){.type = RAFT_EV_MESSAGE, .firm = own_is_firm, .to = p->appends, .msg = &m});
+    return probe_status(p).commit;
+}
+
+static struct probe *written_leader_of(const char *members)
+{
+    struct probe *p = leader_of(members);
+    probe_step(p, (struct raft_event){.type = RAFT_EV_COMMIT_WRITTEN, .on = true});
+    return p;
+}
+
+static void firm_receipts_of_all_members_commit(void)
+{
+    struct probe *p = leader_of("ABC");
+    CU_ASSERT(commit_after(p, 'B', 5, true) == 4 && commit_after(p, 'C', 5, true) == 4);
+    probe_free(p);
+    p = written_leader_of("ABC");
+    probe_propose(p, 1);
+    CU_ASSERT_EQUAL(commit_after(p, 'B', 6, true), 4);
+    completes(p, 'C', 3, 6); /* a plain one */
+    CU_ASSERT(commit_after(p, 'X', 6, true) == 4 && commit_after(p, 'C', 7, true) == 4);
+    CU_ASSERT_EQUAL(commit_after(p, 'C', 5, true), 5);
+    CU_ASSERT_EQUAL(commit_after(p, 'C', 6, false), 5);
+    probe_free(p);
+}
+
+static void a_firm_receipt_counts_for_100_ms(void)
+{
+    struct probe *p = written_leader_of("ABC");
+    commit_after(p, 'B', 5, true);
+    p->now += RAFT_FIRM_FOR + 1;
+    probe_propose(p, 1);
+    CU_ASSERT_EQUAL(commit_after(p, 'C', 5, true), 4);
+    for (uint64_t index = 6; index < 30; index++) { /* Each commits 40 ms after its proposal. */
+        p->now += 40 * RAFT_MS;
+        probe_propose(p, 1);
+        commit_after(p, 'B', index, true);
+        CU_ASSERT_EQUAL(commit_after(p, 'C', index, true), index);
+    }
+    probe_free(p);
+}
+
+static void receipts_do_not_pass_an_entry_that_must_be_synced(void)
+{
+    const struct raft_entry purge = {RAFT_NORMAL, SLICE_LIT("purge")};
+    for (int changes_members = 0; changes_members < 2; changes_members++) {
+        struct probe *p = written_leader_of("ABCD");
+        probe_step(p, changes_members
+                          ? (struct raft_event){.type = RAFT_EV_REMOVE_PEER, .peer = probe_id('D')}
+                          : (struct raft_event){
+                                .type = RAFT_EV_PROPOSE, .must_sync = true, .entries = &purge, .count = 1});
+        probe_propose(p, 1);
+        for (char from = 'B'; from <= 'D'; from++)
+            CU_ASSERT_EQUAL(commit_after(p, from, 7, true), 4);
+        probe_response(p, 'B', 3, 6, true, PROBE_NOBODY);
+        probe_response(p, 'C', 3, 6, true, PROBE_NOBODY);
+        CU_ASSERT_EQUAL(probe_status(p).commit, 6);
+        probe_propose(p, 1);
+        for (char from = 'B'; from <= 'D'; from++)
+            commit_after(p, from, probe_status(p).pindex, true);
+        CU_ASSERT_EQUAL(probe_status(p).commit, probe_status(p).pindex);
+        probe_free(p);
+    }
+}
+
+static void earlier_releases_read_a_firm_receipt_as_a_refusal(void)
+{
+    uint8_t wire[32];
+    struct probe *p = probe_follower(log_112, 2);
+    p->hold_disk = true;
+    probe_step(p, (struct raft_event){.type = RAFT_EV_COMMIT_WRITTEN, .on = true});
+    probe_append(p, 'B', 2, 2, 3, 0, 1);
+    const struct raft_effect *sent = probe_sent(p, RAFT_MSG_APPEND_RESPONSE);
+    CU_ASSERT_FATAL(sent != NULL && probe_answer(p)->firm && sent->reply.place == RAFT_TO_NOBODY);
+    CU_ASSERT(raft_wire_encode(&sent->msg, wire, sizeof wire) == 25 && wire[24] == 3);
+    probe_append(p, 'B', 2, 2, 4, 0, 1);
+    probe_durable(p);
+    CU_ASSERT(probe_count(p, RAFT_DO_SEND) == 1 && probe_answer(p)->success && probe_answer(p)->index == 5);
+    probe_free(p);
+}
+
+/* Its log may lack committed entries, so its history must not share a term with theirs. */
+static void a_member_that_has_only_heard_of_a_leader_still_leaps(void)
+{
+    struct probe *p = probe_new(
+        &(struct probe_setup){.members = "ABC",
+                              .config = {.managed = true, .commits_written = true, .restart_term = 5000},
+                              .stored = {.term = 2},
+                              .terms = log_112});
+    probe_append(p, 'B', 2, 2, 9, 9, 0);
+    for (int i = 0; i < 20 && probe_status(p).role != RAFT_CANDIDATE; i++)
+        probe_fire(p);
+    CU_ASSERT_EQUAL(probe_status(p).term, 5000);
+    probe_free(p);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(firm_receipts_of_all_members_commit),
+    UNIT_TEST(a_firm_receipt_counts_for_100_ms),
+    UNIT_TEST(receipts_do_not_pass_an_entry_that_must_be_synced),
+    UNIT_TEST(earlier_releases_read_a_firm_receipt_as_a_refusal),
+    UNIT_TEST(a_member_that_has_only_heard_of_a_leader_still_leaps),
     UNIT_TEST(a_receipt_follows_the_write),
     UNIT_TEST(only_members_count_and_only_for_the_last_entry),
     UNIT_TEST(stalled_disks_end_the_reports),

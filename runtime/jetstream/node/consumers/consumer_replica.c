@@ -116,6 +116,12 @@ static void close_suspended(struct consumer_replica *r)
 
 /* ---- the engine's callbacks ---- */
 
+static enum raft_rc on_propose(void *ctx, uint64_t term, const struct raft_entry *entries, size_t count)
+{
+    const struct consumer_replica *r = ctx;
+    return group_member_propose(&r->member, term, entries, count, consumer_group_must_sync(r->engine));
+}
+
 static enum raft_rc on_snapshot(void *ctx, slice state, bool force)
 {
     struct raft_group *g = ((struct group_member *)ctx)->group;
@@ -166,8 +172,11 @@ static bool delivers_before_fsync(const struct consumer_replica *r)
            !slice_starts(slice_str(r->member.stream->name), SLICE_LIT("$MQTT_"));
 }
 
-static void configure_receipts(const struct consumer_replica *r)
+/* A dead letter or a copy is stored once only if the consumer never forgets it. */
+static void configure_receipts(struct consumer_replica *r)
 {
+    r->always_synced = consumer_settings_of(&r->config).dead_letter.len > 0 || consumer_is_copier(&r->config);
+    group_member_follow_replica_ack(&r->member, r->always_synced);
     js_group_event(r->member.group,
                    (struct raft_event){.type = RAFT_EV_RECEIPTS, .on = delivers_before_fsync(r)});
 }
@@ -247,6 +256,7 @@ static void run_turn(struct net_task *task, struct net_loop *l)
         free(r);
     } else if (r->state == CONSUMER_REPLICA_JOINED && hosted_stream_is_ready(r->member.stream)) {
         /* A stream that is not ready wakes its consumers later. */
+        group_member_follow_replica_ack(&r->member, r->always_synced);
         consumer_group_turn(r->engine, js_shard_now(r->shard));
         bool waits = r->wait.due != 0 && group_lead_is_due(consumer_group_lead(r->engine));
         js_shard_arm(r->shard, &r->timer,
@@ -278,7 +288,7 @@ static struct consumer_group_options options_of(struct consumer_replica *r)
     const struct consumer_config *c = &r->config;
     return (struct consumer_group_options){
         .sink = {.ctx = r,
-                 .propose = group_member_propose,
+                 .propose = on_propose,
                  .applied = group_member_applied,
                  .snapshot = on_snapshot,
                  .step_down = group_member_step_down,

@@ -37,8 +37,9 @@ struct consumer_replica {
     int64_t young_until; /* monotonic: until then a new consumer may lack a leader without failing /healthz */
     struct net_task turn; /* runs what the group's callbacks may not do */
     bool turn_queued;
-    bool goes_alone;   /* it scales down to one replica */
-    bool turn_yielded; /* the queued turn has let the consumer's run go first */
+    bool always_synced; /* whatever `replica_ack` says */
+    bool goes_alone;    /* it scales down to one replica */
+    bool turn_yielded;  /* the queued turn has let the consumer's run go first */
     enum consumer_replica_state state;
     enum consumer_end end;     /* why it leads no longer */
     uint64_t meta_index;       /* of its creation, or the last update that a client waits for */

@@ -1,7 +1,9 @@
 #include "jetstream/node/replica/group_member.h"
 
+#include "jetstream/config/metadata.h"
 #include "jetstream/group_log/role.h"
 #include "jetstream/node/replica/replica.h"
+#include "jetstream/stream/tiering.h"
 
 static uint64_t sum_of(const raft_id *ids, size_t count)
 {
@@ -89,6 +91,26 @@ void group_member_check_copy(struct group_member *m)
         end_wait_for_copy(m->stream->consumers.members.items[i].value);
 }
 
+/* A tier, a copy and an MQTT session each rely on state elsewhere that a lost entry would contradict. An
+ * unknown value means `synced`, because earlier releases have stored any. */
+static bool stream_commits_written(const struct hosted_stream *h)
+{
+    const struct stream_config *c = stream_config(h->engine);
+    slice mode = js_metadata_get(&c->metadata, "midge.replica_ack");
+    bool wanted = mode.len > 0 ? slice_eq_str(mode, "written") : atomic_load(&h->shard->node->acks_written);
+    return wanted && !c->has_mirror && c->sources.count == 0 && stream_tier(h->engine) == NULL &&
+           !slice_starts(c->name, SLICE_LIT("$MQTT_"));
+}
+
+void group_member_follow_replica_ack(struct group_member *m, bool always_synced)
+{
+    bool on = !always_synced && !m->config.memory && stream_commits_written(m->stream);
+    if (on == m->commits_written)
+        return;
+    m->commits_written = on;
+    js_group_event(m->group, (struct raft_event){.type = RAFT_EV_COMMIT_WRITTEN, .on = on});
+}
+
 int group_member_join(struct group_member *m, const struct raft_upper *upper)
 {
     m->config.upper = upper;
@@ -145,6 +167,8 @@ void group_member_put(const struct group_member *m, raft_id leader, bool leads, 
         codec_json_put_string(w, "leader", p->name);
     if (leads)
         js_time_put(w, "leader_since", m->since);
+    if (m->commits_written)
+        codec_json_put_string(w, "midge_replica_ack", SLICE_LIT("written"));
     js_group_put_traffic(m->node->cluster, m->group, w);
     codec_json_key(w, SLICE_LIT("replicas"));
     js_group_put_replicas(m->node->cluster, m->group, false, w);
@@ -215,10 +239,12 @@ void js_replicas_reset(struct hosted_stream *h)
 
 /* ---- the engines' callbacks ---- */
 
-enum raft_rc group_member_propose(void *ctx, uint64_t term, const struct raft_entry *entries, size_t count)
+enum raft_rc group_member_propose(const struct group_member *m, uint64_t term,
+                                  const struct raft_entry *entries, size_t count, bool must_sync)
 {
-    const struct raft_event e = {.type = RAFT_EV_PROPOSE, .term = term, .entries = entries, .count = count};
-    return js_group_event(((struct group_member *)ctx)->group, e);
+    const struct raft_event e = {
+        .type = RAFT_EV_PROPOSE, .must_sync = must_sync, .term = term, .entries = entries, .count = count};
+    return js_group_event(m->group, e);
 }
 
 void group_member_applied(void *ctx, uint64_t processed, uint64_t applied)

@@ -40,6 +40,7 @@ struct group_member {
     bool gave_up;                      /* a write has failed, so it must not be elected again */
     bool barred;                       /* by js_node_allow_leadership */
     bool awaits_copy;                  /* it does not campaign; see group_member_check_copy */
+    bool commits_written;              /* see group_member_follow_replica_ack */
     struct raft_assignment assignment; /* as in replica_config */
     int64_t since;                     /* when it began to lead */
     raft_id awaited;                   /* as in struct migration */
@@ -75,6 +76,11 @@ void group_member_take_rest(const struct group_member *);
 /* Starts a migration if this server leads other members than the assigned ones, as after a rollback. */
 void group_member_check_peers(const struct group_member *);
 
+/* Tells the Raft group if its mode has changed. The mode is the stream's `midge.replica_ack`, or else the
+ * server's `replica_ack`. It is `synced` whatever those say with `always_synced`, and for the streams that
+ * docs/durability.md lists. The stream must be open. */
+void group_member_follow_replica_ack(struct group_member *, bool always_synced);
+
 /* For a leader: returns whether that member cannot serve and is still being sent entries or messages. It
  * would not campaign if it were handed the lead. */
 bool group_member_is_catching_up(const struct group_member *, raft_id);
@@ -109,7 +115,8 @@ const char *group_member_health_error(const struct group_member *, char text[JS_
 void group_member_check(const struct group_member *, const struct group_lead *);
 
 /* The callbacks that both replication engines need. Their context is a member. */
-enum raft_rc group_member_propose(void *, uint64_t term, const struct raft_entry *, size_t count);
+enum raft_rc group_member_propose(const struct group_member *, uint64_t term, const struct raft_entry *,
+                                  size_t count, bool must_sync);
 void group_member_applied(void *, uint64_t processed, uint64_t applied);
 void group_member_step_down(void *);
 

@@ -51,7 +51,8 @@ static enum raft_rc on_propose(void *ctx, uint64_t term, const struct raft_entry
 {
     const struct replica *r = ctx;
     const struct hosted_stream *h = r->member.stream;
-    enum raft_rc rc = group_member_propose(ctx, term, entries, count);
+    enum raft_rc rc =
+        group_member_propose(&r->member, term, entries, count, stream_group_must_sync(r->engine));
     if (rc != RAFT_OK || js_group_account(r->member.node->cluster, r->member.group) == h->account)
         return rc;
     struct account_peer_cell *routes = &h->account->cells[h->shard->delivery->slot].peers[ACCOUNT_ROUTES];
@@ -246,6 +247,7 @@ bool replica_turn(struct hosted_stream *h, int64_t now)
     group_member_check_copy(&r->member);
     replica_check_copied_snapshot(r);
     follow_members(r);
+    group_member_follow_replica_ack(&r->member, false);
     config_watch_before(&r->watch, h, r->engine);
     bool waits = r->awaits_consumers && r->watch.informed_mark == 0;
     stream_group_hold(r->engine, replica_repair_before(&r->repair) || waits);
@@ -427,6 +429,7 @@ static bool join(struct hosted_stream *h)
         const struct raft_status s = js_group_state(r->member.group);
         r->opened = (struct stream_epoch){s.forgot ? 0 : s.pterm, s.commit, hosted_store_state(h).last};
         replica_load_applied(r);
+        group_member_follow_replica_ack(&r->member, false);
         replica_check_lag(r);
     }
     if (rc != 0)

@@ -8,16 +8,22 @@ void replica_yield_to_rollback(struct replica *r)
     stream_group_diverged(r->engine, JS_ROLLBACK_TEXT);
 }
 
+/* Returns whether a replica that was at this place has followed a history that a later leader has lost. */
+static bool is_lost(const struct replica *r, struct stream_epoch place)
+{
+    const struct stream_epochs *all = stream_epochs(r->member.stream->engine);
+    const struct stream_epoch *next = place.term > 0 ? epochs_after(all, place.term) : NULL;
+    return next != NULL && next->term <= js_group_state(r->member.group).term &&
+           (place.last > next->last || place.index >= next->index);
+}
+
 /* Raft cannot notice a rollback behind a leader's snapshot, or of the last entry that this replica has
- * applied. */
+ * applied. It may have applied the lost entries before its start, or while the others were cut off. */
 void replica_check_epochs(void *ctx)
 {
     struct replica *r = ctx;
-    const struct raft_status s = js_group_state(r->member.group);
-    const struct stream_epochs *all = stream_epochs(r->member.stream->engine);
-    const struct stream_epoch *next = r->opened.term > 0 ? epochs_after(all, r->opened.term) : NULL;
-    if (next != NULL && next->term <= s.term && s.role != RAFT_LEADER &&
-        (r->opened.last > next->last || r->opened.index >= next->index))
+    const struct stream_epoch applied = {.term = r->noted.term, .index = r->noted.index};
+    if (js_group_state(r->member.group).role != RAFT_LEADER && (is_lost(r, r->opened) || is_lost(r, applied)))
         replica_yield_to_rollback(r);
 }
 

@@ -242,5 +242,12 @@ export const replicas = (cluster) =>
                       `${r.name} is ${r.offline ? 'offline' : r.current ? 'current' : 'behind'}`,
                   ),
               ),
+              cluster.midge_replica_ack === 'written'
+                  ? badge(
+                        'ack: written',
+                        'note',
+                        'A change is confirmed when every replica has written it, before the fsync',
+                    )
+                  : undefined,
           )
         : undefined;
