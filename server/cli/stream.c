@@ -2,6 +2,7 @@
 #include "jetstream/config/tier_settings.h"
 #include "server/cli/api.h"
 #include "server/cli/commands.h"
+#include "server/cli/gets.h"
 #include "server/cli/json.h"
 #include "server/cli/output.h"
 #include "server/cli/pin.h"
@@ -379,7 +380,24 @@ static void print_stored(slice message)
     output_message(json_get_bytes(message, "hdrs"), payload);
 }
 
-/* Gets the messages one by one. That needs no consumer, so it takes nothing from a work queue. */
+/* Prints messages in batches, until `count` are shown or a batch is empty. Returns how many are shown then.
+ */
+static int64_t view_batches(struct gets *g, int64_t shown, int64_t count)
+{
+    for (size_t found = 1; found > 0 && shown != count;) {
+        struct arena *outer = cli_scope_begin();
+        slice *messages;
+        found = gets_next(g, count < 0 || count - shown > INT32_MAX ? INT32_MAX : (size_t)(count - shown),
+                          &messages);
+        for (size_t i = 0; i < found; i++, shown++)
+            print_stored(messages[i]);
+        cli_scope_end(outer);
+    }
+    return shown;
+}
+
+/* Message gets need no consumer, so this takes nothing from a work queue. A single get finds the start and
+ * the end, and reports errors. */
 static void run_view(void)
 {
     const char *name = operand_name(0, "stream");
@@ -404,7 +422,12 @@ static void run_view(void)
             else
                 cli_note("more messages follow; --id %lld shows them", (long long)seq - 1);
         }
+        struct gets batches = {.stream = name, .filter = filter, .next = seq, .largest = reply.len};
         cli_scope_end(outer);
+        if (more) {
+            shown = view_batches(&batches, shown, count);
+            seq = batches.next;
+        }
     }
     if (shown == 0)
         cli_note("no messages");

@@ -227,6 +227,24 @@ def test_ping_during_pause(p):
             assert lines.readline() == b"PONG\r\n"
 
 
+def test_view_reads_in_batches(p):
+    p.serve("jetstream { store_dir: js }")
+    p.run("stream", "add", "S", "--subjects", "s.*")
+    for subject, count in ("s.a", 3000), ("s.b", 1), ("s.a", 50), ("s.b", 700):
+        p.run("pub", "-Jq", subject, "x", "--count", count)
+    gone = 2, 3, 1024, 3751
+    for seq in gone:
+        p.run("stream", "rmm", "S", seq, "--force")
+
+    def seen(*flags):
+        return [json.loads(line)["seq"] for line in p.run("stream", "view", "S", "--json", *flags).splitlines()]
+
+    stored = [seq for seq in range(1, 3752) if seq not in gone]
+    assert seen("--count", -1) == stored
+    assert seen("--count", 1500) == stored[:1500]
+    assert seen("--count", -1, "--subject", "s.b") == [3001, *range(3052, 3751)]
+
+
 def test_view_after_lost_connection(p):
     server, port = p.serve("jetstream { store_dir: js }")
     p.run("stream", "add", "S")
