@@ -563,6 +563,12 @@ static void take_cluster_id(void *ctx, uint64_t id, uint64_t members)
     gateways_set_cluster_id(s->gateways, id, members);
 }
 
+static bool recall_finding(void *ctx, const struct finding *f, int64_t *age)
+{
+    const struct server *s = ctx;
+    return monitor_recall_finding(s->monitor, f, age);
+}
+
 bool server_open_jetstream(struct server *s, char *err)
 {
     const struct net_loops_config config = {.count = worker_count(s),
@@ -577,7 +583,8 @@ bool server_open_jetstream(struct server *s, char *err)
         snprintf(err, JETSTREAM_ERROR_MAX, "Can't start JetStream: %s", net_loops_error(rc));
         return false;
     }
-    s->jetstream = jetstream_open(s->options, &s->host, server_has_peers, take_cluster_id, s, err);
+    s->jetstream =
+        jetstream_open(s->options, &s->host, server_has_peers, take_cluster_id, recall_finding, s, err);
     return s->jetstream != NULL;
 }
 

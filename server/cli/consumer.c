@@ -217,7 +217,15 @@ static void print_info(slice info)
     output_field("Waiting pulls", output_count(json_get_int(info, "num_waiting")));
     print_members("Ordering", json_get(info, "midge_ordering"));
     print_members("Dead letters", json_get(info, "midge_dead_letter"));
-    output_field("Problem", json_get_text(info, "midge_problem"));
+    print_members("Stuck message", json_get(info, "midge_stuck"));
+    if (json_get(info, "midge_problems").len == 0) /* Release 0.5.0 has only this member. */
+        output_field("Problem", json_get_text(info, "midge_problem"));
+    for (struct json_walk w = json_walk_of(json_get(info, "midge_problems")); json_next(&w);)
+        output_field("Problem",
+                     cli_format("%.*s: It %.*s (%.*s). %.*s", CLI_S(json_get_text(w.value, "name")),
+                                CLI_S(json_get_text(w.value, "text")),
+                                CLI_S(json_get_text(w.value, "detail")),
+                                CLI_S(json_get_text(w.value, "advice"))));
     for (struct json_walk w = json_walk_of(json_get(info, "midge_warnings")); json_next(&w);)
         output_field("Warning", json_get_text(w.value, ""));
     api_print_cluster(info);

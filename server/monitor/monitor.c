@@ -370,6 +370,8 @@ void monitor_loop_stop(struct monitor *m, struct net_loop *l)
     stepper_end(&m->stepper[l->slot]);
 }
 
+enum { USER_INFO_ITEMS = 10 }; /* of each problem, for the console's links */
+
 void monitor_put_problems(struct monitor *m, struct codec_json_writer *w, slice account)
 {
     const struct accounts *accounts = accounts_now(&m->config.host->accounts);
@@ -380,7 +382,12 @@ void monitor_put_problems(struct monitor *m, struct codec_json_writer *w, slice 
     else if (slice_eq_str(account, "$G"))
         filter.of_server = PROBLEMS_OF_SERVER_UNEXPLAINED;
     if (account.len > 0)
-        problem_book_write(&m->problems.book, w, accounts, &filter, 0, true);
+        problem_book_write(&m->problems.book, w, accounts, &filter, USER_INFO_ITEMS, true);
+}
+
+bool monitor_recall_finding(struct monitor *m, const struct finding *f, int64_t *age)
+{
+    return problem_book_recall(&m->problems.book, f, env_mono_ns(m->config.host->env), age);
 }
 
 void monitor_reload_failed(struct monitor *m)

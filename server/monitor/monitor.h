@@ -75,6 +75,9 @@ struct codec_json_writer;
  * system account sees all, and any other its own. The global account also sees the server's, without their
  * causes. */
 void monitor_put_problems(struct monitor *m, struct codec_json_writer *w, slice account);
+struct finding;
+/* [any loop] Calls problem_book_recall on this server's book. */
+bool monitor_recall_finding(struct monitor *m, const struct finding *, int64_t *age);
 /* [any] Return the bound monitoring port and profiling port, or 0 if there is none. */
 int monitor_port(const struct monitor *m);
 int monitor_profiling_port(const struct monitor *m);

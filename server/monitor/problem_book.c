@@ -345,6 +345,24 @@ slice problem_book_worst(struct problem_book *b, const struct problem_filter *fi
     return worst;
 }
 
+static int by_key(const void *key, const void *record)
+{
+    return finding_compare(key, &(*(struct problem_record *const *)record)->finding);
+}
+
+bool problem_book_recall(struct problem_book *b, const struct finding *f, int64_t now, int64_t *age)
+{
+    pthread_mutex_lock(&b->lock);
+    struct problem_record **r = b->list.count == 0 ? NULL
+                                                   : bsearch(f, b->list.records, b->list.count,
+                                                             sizeof(struct problem_record *), by_key);
+    bool lasts = r != NULL && !(*r)->is_gone && (*r)->finding.stamp == f->stamp;
+    bool is_active = lasts && (*r)->is_active;
+    *age = lasts && now > (*r)->since ? now - (*r)->since : 0;
+    pthread_mutex_unlock(&b->lock);
+    return is_active;
+}
+
 bool problem_book_fails_probe(struct problem_book *b)
 {
     bool fails = false;

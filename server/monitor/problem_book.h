@@ -63,6 +63,9 @@ void problem_book_write(struct problem_book *, struct codec_json_writer *, const
 /* [any loop] Writes the sentence of the most severe problem into `text`, of PROBLEM_TEXT_MAX bytes, and
  * returns it. It is empty without problems. */
 slice problem_book_worst(struct problem_book *, const struct problem_filter *, char *text);
+/* [any loop] Returns whether the finding has become a problem. Sets *age to the ns for which the scans have
+ * had it with its present stamp, or to 0. */
+bool problem_book_recall(struct problem_book *, const struct finding *, int64_t now, int64_t *age);
 /* [any loop] Returns whether a problem has begun whose row can fail a health check. */
 bool problem_book_fails_probe(struct problem_book *);
 

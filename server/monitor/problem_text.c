@@ -40,7 +40,7 @@ static slice name(slice s)
 
 static void put_asset(struct sentence *s, const struct finding *f, enum style style)
 {
-    bool has_account = style != BRIEF || f->stream.len == 0;
+    bool has_account = style != BRIEF || f->stream.len == 0 || !slice_eq_str(f->account, "$G");
     put(s, style == BRIEF ? "" : "'", has_account ? name(f->account) : SLICE_EMPTY, "");
     if (f->stream.len > 0)
         put(s, has_account ? " > " : "", name(f->stream), "");

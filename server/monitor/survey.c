@@ -62,6 +62,8 @@ const char *survey_state_name(enum survey_state state)
         [SURVEY_UNREAD] = "unread",
         [SURVEY_NOT_COPYING] = "not_copying",
         [SURVEY_TIER_FAILING] = "tier_failing",
+        [SURVEY_MESSAGES_EXHAUSTED] = "messages_exhausted",
+        [SURVEY_MESSAGE_STUCK] = "message_stuck",
         [SURVEY_STALLED] = "stalled",
         [SURVEY_LOOK_AHEAD_FULL] = "look_ahead_full",
         [SURVEY_KEY_STOPPED] = "key_stopped",

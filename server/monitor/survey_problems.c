@@ -11,6 +11,7 @@
 
 #define DAY        86400.0
 #define NAME_BYTES 255
+#define ITEMS_MAX  5 /* of one entry */
 
 struct survey_problem {
     struct finding finding;
@@ -222,8 +223,32 @@ static void begin_entry(struct codec_json_writer *w, enum problem_severity sever
     put_string_if(w, "server", server);
 }
 
-static void put_group(struct writer *out, const struct problem_group *g, const struct survey_server *v)
+/* Names the first items of an entry, each with its own cause. */
+static void put_items(struct codec_json_writer *w, const struct survey *s, const struct survey_problem *p,
+                      size_t count)
 {
+    put_array(w, "items");
+    for (size_t i = 0; i < count && i < ITEMS_MAX; i++) {
+        const struct finding *f = &p[i].finding;
+        const struct survey_item *account = NULL;
+        for (size_t k = 0; account == NULL && k < s->accounts.count; k++)
+            account = slice_eq(s->accounts.items[k].account, f->account) ? &s->accounts.items[k] : NULL;
+        codec_json_object(w);
+        codec_json_put_string(w, "account", f->account);
+        codec_json_put_string(w, "account_name", account != NULL ? account->name : f->account);
+        put_string_if(w, "stream", f->stream);
+        put_string_if(w, "consumer", f->consumer);
+        put_string_if(w, "detail", f->detail);
+        codec_json_object_end(w);
+    }
+    codec_json_array_end(w);
+}
+
+/* `count` problems from `first` on are those of the group. */
+static void put_group(struct writer *out, const struct survey *s, const struct problem_group *g,
+                      const struct survey_problem *first, size_t count)
+{
+    const struct survey_server *v = first->server;
     static const char *const lists[] = {[PROBLEM_OF_ACCOUNT] = "accounts",
                                         [PROBLEM_OF_STREAM] = "streams",
                                         [PROBLEM_OF_CONSUMER] = "consumers"};
@@ -241,6 +266,10 @@ static void put_group(struct writer *out, const struct problem_group *g, const s
     codec_json_put_string(out->w, "name", slice_str(row->name));
     put_string_if(out->w, "detail", lists[row->scope] != NULL ? f->detail : SLICE_EMPTY);
     codec_json_put_string(out->w, "advice", slice_str(row->advice));
+    if (lists[row->scope] != NULL) {
+        codec_json_put_uint(out->w, "count", g->count);
+        put_items(out->w, s, first, count);
+    }
     codec_json_object_end(out->w);
 }
 
@@ -260,7 +289,7 @@ static void put_problems(struct writer *out, const struct survey *s, enum proble
                  p->server == first->server && row->scope != PROBLEM_OF_PEER);
         g.count += g.count >= PROBLEM_NAMES_SHOWN ? more : 0;
         if (row->severity == severity)
-            put_group(out, &g, first->server);
+            put_group(out, s, &g, first, (size_t)(p - first));
     }
 }
 

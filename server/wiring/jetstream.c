@@ -201,8 +201,9 @@ bool jetstream_may_reload(const struct js_node *n, const struct options *o, char
 }
 
 struct js_node *jetstream_open(const struct options *o, struct client_host *h, bool (*connected)(void *ctx),
-                               void (*identified)(void *ctx, uint64_t id, uint64_t members), void *ctx,
-                               char err[JETSTREAM_ERROR_MAX])
+                               void (*identified)(void *ctx, uint64_t id, uint64_t members),
+                               bool (*recall_finding)(void *ctx, const struct finding *, int64_t *age),
+                               void *ctx, char err[JETSTREAM_ERROR_MAX])
 {
     const struct opt_jetstream *js = &o->jetstream;
     bool hub = jetstream_has_hub(o), shared = jetstream_is_clustered(o);
@@ -280,6 +281,8 @@ struct js_node *jetstream_open(const struct options *o, struct client_host *h, b
                        .connected = connected,
                        .identified = identified,
                        .ctx = ctx},
+        .recall_finding = recall_finding,
+        .recall_ctx = ctx,
     };
     char why[JS_NODE_ERROR_MAX];
     log_inf(h->log, "Starting JetStream");

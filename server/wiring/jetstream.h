@@ -13,10 +13,12 @@ enum { JETSTREAM_ERROR_MAX = JS_NODE_ERROR_MAX + 64 };
 
 /* Creates JetStream on the worker loops of the host; the caller starts and frees it. The strings of the
  * options must outlive it. `connected` must return whether another server is connected, and
- * `identified` gets the cluster ID. Blocks on the disk. Returns NULL with a message in `err` on failure. */
+ * `identified` gets the cluster ID. `recall_finding` is that of js_node_options. Blocks on the disk. Returns
+ * NULL with a message in `err` on failure. */
 struct js_node *jetstream_open(const struct options *o, struct client_host *h, bool (*connected)(void *ctx),
-                               void (*identified)(void *ctx, uint64_t id, uint64_t members), void *ctx,
-                               char err[JETSTREAM_ERROR_MAX]);
+                               void (*identified)(void *ctx, uint64_t id, uint64_t members),
+                               bool (*recall_finding)(void *ctx, const struct finding *, int64_t *age),
+                               void *ctx, char err[JETSTREAM_ERROR_MAX]);
 
 /* Returns whether a leaf remote binds the system account and lets Raft traffic pass, so that this server may
  * extend its hub's JetStream cluster. */

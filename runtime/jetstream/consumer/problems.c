@@ -139,3 +139,8 @@ void consumer_find_problems(const struct consumer *c, int64_t now, struct findin
     else if (!consumer_paused(c, now))
         find_late_acks(c, about, sink);
 }
+
+uint64_t consumer_deliveries_of(const struct consumer *c, uint64_t seq)
+{
+    return redeliveries_of(c, seq) + 1;
+}

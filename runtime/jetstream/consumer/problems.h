@@ -12,5 +12,8 @@ struct consumer;
  * number of messages. */
 void consumer_find_problems(const struct consumer *, int64_t now, struct finding about,
                             const struct finding_sink *);
+/* Returns how often an unacknowledged message was delivered. A finding of PROBLEM_MESSAGE_STUCK has the
+ * sequence of its message as its stamp. */
+uint64_t consumer_deliveries_of(const struct consumer *, uint64_t seq);
 
 #endif

@@ -17,6 +17,7 @@
 #include "jetstream/config/limits.h"
 #include "tier/service.h"
 
+struct finding;
 struct js_node;
 
 /* The options of a server in a JetStream cluster. */
@@ -80,6 +81,10 @@ struct js_node_options {
     bool ack_v2;                    /* feature flag js_ack_fc_v2: ack subjects name domain and account */
     bool api_reply_v2;              /* feature flag js_api_reply_v2: see sourcing_options.scoped_replies */
     struct js_node_clustering clustering;
+    /* [any loop] Returns whether the finding has become a problem. Sets *age to the ns for which the scans
+     * have had it, or to 0. May be NULL. */
+    bool (*recall_finding)(void *ctx, const struct finding *, int64_t *age);
+    void *recall_ctx;
 };
 
 enum { JS_NODE_ERROR_MAX = 1536 };

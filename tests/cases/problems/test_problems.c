@@ -612,6 +612,12 @@ static void a_key_holds_up_the_others(void)
     end();
 }
 
+static bool consumer_info_has(const char *text)
+{
+    CU_ASSERT(rig_expect(&rig, 0, "$JS.API.CONSUMER.INFO.S.c", "", "num_pending"));
+    return strstr(rig.reply, text) != NULL;
+}
+
 static void a_worker_acknowledges_nothing(void)
 {
     begin(1);
@@ -620,9 +626,14 @@ static void a_worker_acknowledges_nothing(void)
     NEED(create("\"storage\":\"file\"") && rig_publish(&rig, 0, 1, 2, 1, 20));
     add_consumer(EXPLICIT ",\"max_ack_pending\":1");
     start_idle_worker();
+    CU_ASSERT(!consumer_info_has("midge_problems") && !consumer_info_has("midge_stuck"));
     warns(0, PROBLEM_CONSUMER_STALLED, "'A > S > c' (message 1 is not acknowledged)");
+    CU_ASSERT(consumer_info_has("\"name\":\"consumer_stalled\"") && !consumer_info_has("message_stuck"));
+    CU_ASSERT(consumer_info_has("\"midge_stuck\":{\"stream_seq\":1,\"deliveries\":"));
     warns(0, PROBLEM_MESSAGE_STUCK, "never acknowledged: 'A > S > c'");
+    CU_ASSERT(consumer_info_has("\"name\":\"message_stuck\""));
     api("STREAM.PURGE.S", "");
+    CU_ASSERT(!consumer_info_has("midge_problems") && !consumer_info_has("midge_stuck"));
     clears(0, PROBLEM_CONSUMER_STALLED);
     clears(0, PROBLEM_MESSAGE_STUCK);
     CU_ASSERT_EQUAL(count_lines("Problem consumer_stalled"), 2);

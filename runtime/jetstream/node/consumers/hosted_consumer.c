@@ -8,6 +8,7 @@
 #include "jetstream/directory/stored.h"
 #include "jetstream/group_log/consumer_group.h"
 #include "jetstream/node/consumers/consumer_replica.h"
+#include "jetstream/node/consumers/verdict.h"
 #include "jetstream/node/hosted/hosted.h"
 #include "jetstream/node/hosted/hosted_log.h"
 #include "jetstream/stream/history.h"
@@ -371,6 +372,7 @@ bool hosted_consumer_describe(const struct hosted_consumer *c, bool as_created, 
     codec_json_object(&w);
     (as_created ? consumer_create_info_write : consumer_info_write)(
         &w, c->engine, ok ? codec_out_slice(&cluster) : SLICE_EMPTY, now_of(c));
+    hosted_consumer_put_verdict(c, &w);
     bool feeds_copy = consumer_config(c->engine)->sourcing || consumer_config(c->engine)->direct;
     if (feeds_copy)
         stream_ancestors_write(c->stream->engine, &w);

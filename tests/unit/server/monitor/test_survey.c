@@ -134,7 +134,7 @@ static void test_damage_on_a_follower_and_limits(void)
         "'tls_cert_not_after':'2036-01-01T00:00:00Z','cluster':{'tls_cert_not_after':'2026-01-03T00:10:00Z'},"
         "'jetstream':{'config':{'max_storage':100,'max_memory':-1},'stats':{'storage':95,'memory':5}}}");
     merge();
-    CU_ASSERT(says("1 stream has a damaged replica: S."));
+    CU_ASSERT(says("1 stream has a damaged replica: A > S."));
     CU_ASSERT(slice_eq_str(survey->streams.items[0].error, "the replica on s2 is damaged"));
     CU_ASSERT(says("1 account is at or near its limit: A.")); /* three replicas count */
     CU_ASSERT(says("Server s1 has an almost full disk: 99% is in use."));
