@@ -9,6 +9,7 @@
 #   build/peer/promtool      the checker of metrics, unpacked from the package prometheus, which would start a server
 #   build/peer/s3            MinIO and Garage from conda-forge, for the tests of tiered storage; they need micromamba
 #   build/npm/node_modules   the JavaScript clients of tests/clients/package-lock.json
+#   build/encoders           the encoders against which the console's decoders are tested
 #
 # `./build.sh test all` runs this script, which does nothing when all are present. If a peer cannot be fetched, the script
 # says how to get it, prepares the others and exits with 1. With the argument "go", it prepares only the Go server.
@@ -168,13 +169,14 @@ prepare_s3() {
     micromamba create -q -y -p "$top/$peer/s3" --override-channels -c conda-forge "$@" >&2
 }
 
+# prepare_npm FROM TO: installs the packages of the lock file in FROM.
 prepare_npm() {
-    ! cmp -s tests/clients/package-lock.json "$npm_dir/installed.json" || return 0
+    ! cmp -s "$1/package-lock.json" "$2/installed.json" || return 0
     command -v npm >/dev/null || return 1
-    say "installing the JavaScript clients"
-    mkdir -p "$npm_dir" && cp tests/clients/package{,-lock}.json "$npm_dir" &&
-        npm ci --silent --no-audit --no-fund --prefix "$npm_dir" >&2 &&
-        cp tests/clients/package-lock.json "$npm_dir/installed.json"
+    say "installing the packages of $1"
+    mkdir -p "$2" && cp "$1"/package{,-lock}.json "$2" &&
+        npm ci --silent --no-audit --no-fund --prefix "$2" >&2 &&
+        cp "$1/package-lock.json" "$2/installed.json"
 }
 
 rc=0
@@ -191,5 +193,6 @@ else
     prepare_promtool || missing "promtool is missing: get it from https://prometheus.io/download and put it on the PATH"
     prepare_s3 "$minio" "$garage" || missing "MinIO and Garage are missing: install micromamba, or put both programs into $peer/s3/bin"
 fi
-prepare_npm || missing "the JavaScript clients are missing: install Node.js and npm, and run tests/prepare.sh with a network"
+prepare_npm tests/clients "$npm_dir" && prepare_npm tests/clients/console/encoders build/encoders ||
+    missing "the JavaScript clients are missing: install Node.js and npm, and run tests/prepare.sh with a network"
 exit $rc

@@ -32,6 +32,20 @@ interface ServerInfo {
     nonce?: string;
     cluster?: string;
     remote_account?: string;
+    domain?: string;
+}
+
+/** A row of the server's table of problems (docs/problems.md). */
+interface Problem {
+    name: string;
+    severity: 'error' | 'warning' | 'note';
+    text: string;
+    advice: string;
+}
+
+interface UserInfo {
+    data: { account: string; account_name?: string; permissions?: { publish?: { allow?: string[]; deny?: string[] } } };
+    midge_problems?: (Problem & { count: number; items: { stream?: string; consumer?: string; detail?: string }[] })[];
 }
 
 interface Login {
@@ -97,7 +111,10 @@ interface ConsumerInfo {
     num_redelivered: number;
     num_waiting: number;
     paused?: boolean;
-    midge_problem?: string;
+
+    midge_problems?: (Problem & { detail: string; since: string })[];
+    midge_stuck?: { stream_seq: Int; deliveries: number; since: string };
+    ts?: string;
     midge_warnings?: string[];
     midge_blocked_keys?: BlockedKey[];
     midge_ordering?: { blocked_keys: number; look_ahead_full: boolean };

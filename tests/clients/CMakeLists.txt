@@ -45,9 +45,12 @@ midge_client_test(js_oidc_jose node tests/clients/oidc_jose.mjs 1000)
 midge_client_test(js_oidc_jose_long node tests/clients/oidc_jose.mjs 10000 2)
 midge_client_test(js_console node tests/clients/console/short.mjs)
 midge_client_test(js_console_risks node tests/clients/console/risks.mjs)
+midge_client_test(js_console_decoders node tests/clients/console/decoders.mjs)
+midge_client_test(js_console_mending node tests/clients/console/mending.mjs)
 midge_client_test(js_console_full node tests/clients/console/full.mjs)
 set_tests_properties(client_js_console_full PROPERTIES TIMEOUT 1800)
-set_tests_properties(client_js_console client_js_monitoring client_js_dashboard PROPERTIES TIMEOUT 600)
+set_tests_properties(client_js_console client_js_console_decoders client_js_console_mending client_js_monitoring
+    client_js_dashboard PROPERTIES TIMEOUT 600)
 
 # Eclipse Paho has no file for pkg-config.
 find_library(PAHO paho-mqtt3cs)

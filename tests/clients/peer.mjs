@@ -35,12 +35,12 @@ try {
     skip(`SERVER_UNDER_TEST names no program (${program ?? 'unset'})`);
 }
 
-// A package of the client.
-export function load(name) {
+// A package of the client, or of another directory of build/.
+export function load(name, directory = 'npm') {
     try {
-        return createRequire(resolve('build/npm/package.json'))(name);
+        return createRequire(resolve('build', directory, 'package.json'))(name);
     } catch (error) {
-        return skip(`no ${name} under build/npm, run tests/prepare.sh (${error.code})`);
+        return skip(`no ${name} under build/${directory}, run tests/prepare.sh (${error.code})`);
     }
 }
 

@@ -1,7 +1,9 @@
 // The console's frame: it signs in, draws the header, and shows the view that the address names.
+import { userInfo } from './nats/rights.js';
 import { address, here } from './ui/address.js';
 import { h, show } from './ui/dom.js';
 import { explain, refresh } from './ui/panel.js';
+import { enterPlace, forgetPlaces } from './ui/place.js';
 import { badge, button, notice, tabs } from './ui/widgets.js';
 import { bucketsView, bucketView, keyView } from './views/buckets.js';
 import { consumerView } from './views/consumer.js';
@@ -10,12 +12,14 @@ import { deadLettersView } from './views/dead_letters.js';
 import { messageView } from './views/messages.js';
 import { mqttView } from './views/mqtt.js';
 import { objectsView, storesView } from './views/objects.js';
+import { overviewView } from './views/overview.js';
 import { publishView } from './views/publish.js';
 import { signIn } from './views/sign_in.js';
 import { streamView } from './views/stream.js';
 import { streamsView } from './views/streams.js';
 
 const SECTIONS = {
+    overview: 'Overview',
     streams: 'Streams',
     consumers: 'Consumers',
     'dead-letters': 'Dead letters',
@@ -27,6 +31,7 @@ const SECTIONS = {
 
 /** @type {Map<string, [view: View, section: keyof typeof SECTIONS]>} */
 const PAGES = new Map([
+    ['overview', [overviewView, 'overview']],
     ['streams', [streamsView, 'streams']],
     ['stream', [streamView, 'streams']],
     ['message', [messageView, 'streams']],
@@ -46,8 +51,8 @@ const [header, offline, main] = /** @type {HTMLElement[]} */ (
     ['header', '#offline', 'main'].map((selector) => document.querySelector(selector))
 );
 const brand = () =>
-    h('a', { class: 'brand', href: address('streams') }, h('img', { src: 'icon.svg', alt: '' }), 'midge');
-const route = () => PAGES.get(here().page) ?? /** @type {const} */ ([streamsView, 'streams']);
+    h('a', { class: 'brand', href: address('overview') }, h('img', { src: 'icon.svg', alt: '' }), 'midge');
+const route = () => PAGES.get(here().page) ?? /** @type {const} */ ([overviewView, 'overview']);
 
 /**
  * @param {import('./views/sign_in.js').Session} session
@@ -87,15 +92,31 @@ function drawHeader({ nc, user, domain }, signOut) {
     );
 }
 
+/** @type {(context: Context) => Child} A link from the dashboard names the account that it means. */
+function otherAccount({ nc, params: { account } }) {
+    const own = nc.user?.account ?? nc.info.remote_account;
+    return (
+        account &&
+        own &&
+        account !== own &&
+        notice(
+            'warning',
+            h('b', '', 'Another account. '),
+            `This link is for the account ${account}, but you are signed in to ${nc.user?.account_name ?? own}. Sign in as one of its users.`,
+        )
+    );
+}
+
 /** @param {Context} context */
 function drawView(context) {
     const [view, section] = route(),
         { key, consumer, bucket, stream } = context.params;
     const focused = document.activeElement?.closest('main') ? document.activeElement.getAttribute('name') : null;
     document.title = `${key ?? consumer ?? bucket ?? stream ?? SECTIONS[section]} · midge console`;
+    const restoreScroll = enterPlace(context.signal);
     main.replaceChildren();
     try {
-        show(main, view(context));
+        show(main, otherAccount(context) || view(context));
     } catch (error) {
         show(main, explain(error)); // The address has a wrong parameter.
     }
@@ -103,7 +124,7 @@ function drawView(context) {
     const again = [...main.querySelectorAll('input')].find((input) => input.name === focused);
     (again ?? main).focus({ preventScroll: true });
     again?.setSelectionRange(again.value.length, again.value.length);
-    scrollTo(0, 0);
+    restoreScroll();
 }
 
 /**
@@ -119,13 +140,16 @@ async function run(session) {
         view.abort();
         document.querySelectorAll('dialog').forEach((dialog) => dialog.close());
     };
+    const learnRights = async () => void (nc.user = (await userInfo(nc))?.data ?? nc.user);
     const navigate = () => {
+        if (nc.user !== undefined) learnRights(); // A reload of the server may have changed them.
         leaveView();
         view = new AbortController();
         nc.forgetDenials();
         drawHeader(session, () => end(undefined));
         drawView({ nc, js, params: here().params, signal: view.signal });
     };
+    await learnRights();
     addEventListener('hashchange', navigate, listeners);
     nc.addEventListener(
         'change',
@@ -137,10 +161,11 @@ async function run(session) {
         listeners,
     );
     navigate();
-    await ended;
+    if (nc.refusal === undefined) await ended;
     listeners.abort();
     leaveView();
     nc.close();
+    forgetPlaces();
     offline.hidden = true;
     return nc.refusal;
 }
@@ -172,6 +197,6 @@ if (!isSecureContext)
             'The console would send your credentials unencrypted. Open it by an https address, or as localhost.',
         ),
     );
-else if (!('rawJSON' in JSON && 'withResolvers' in Promise))
+else if (!('rawJSON' in JSON && 'withResolvers' in Promise && 'groupBy' in Map))
     show(main, notice('error', 'This browser is too old for the console, because it would round 64-bit numbers.'));
 else start();

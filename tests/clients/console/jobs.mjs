@@ -130,6 +130,14 @@ export async function consumers(user, site) {
     await soon('a chart', async () => assert((await user.texts('polyline')).length >= 2));
     await user.inspect('consumer');
 
+    await user.click('Edit');
+    await user.fill({ max_ack_pending: '50', filter_subject: 'orders.us.*,orders.asia.*' });
+    await user.commit('Save', 'was updated');
+    await user.sees('"max_ack_pending": 50');
+    await user.click('Skip this message');
+    await user.commit('Skip', 'Message 54 was skipped');
+    await user.sees(/Oldest unacknowledged message.*Message 55 on/s);
+
     await user.click('Pause');
     await user.fill({ duration: '2h' });
     await user.commit('Pause', 'is paused until');
@@ -186,7 +194,7 @@ export async function deadLetters(user, site) {
     await user.commit('Redrive', 'Redrove 1 dead letter');
     assert.match(await site.run('midge consumer next JOBS workers'), /ada@example/);
     await user.click('Discard', 'jobs.bob');
-    await user.commit('Discard', 'was discarded', 'DEAD');
+    await user.commit('Discard', 'was discarded');
     await user.click('Release', 'bob');
     await user.commit('Release', 'Released 1 message', 'workers');
     assert.match(await site.run('midge consumer next JOBS workers'), /later/);

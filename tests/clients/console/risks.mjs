@@ -8,7 +8,7 @@ import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { JetStream, mapSome } from '../../../server/console/page/nats/jetstream.js';
 import { ObjectStore } from '../../../server/console/page/nats/objects.js';
-import { loadOrigins, streamRisks, withSafeguards } from '../../../server/console/page/nats/risks.js';
+import { consumerRisks, loadOrigins, streamRisks, withSafeguards } from '../../../server/console/page/nats/risks.js';
 import { Peer, runAll } from '../peer.mjs';
 import { expectWarnings } from '../warnings.mjs';
 
@@ -59,6 +59,13 @@ await runAll({
         const { stdout } = midge(['consumer', 'add', 'S', 'C', '--config', '-', '--json'], JSON.stringify({ ack_policy: 'explicit', metadata }));
         assert.deepEqual(Object.fromEntries(Object.entries(JSON.parse(stdout).config.metadata).filter(([key]) => key.startsWith('midge.'))),
             withSafeguards({}, { metadata }, true).metadata);
+        await js.call('STREAM.CREATE.I', { name: 'I', subjects: ['i.>'], retention: 'interest' });
+        const info = await js.call('CONSUMER.CREATE.I.C', { stream_name: 'I', config: { durable_name: 'C', ack_policy: 'explicit', filter_subject: 'i.a.*' } });
+        for (const [change, risks] of [[{ filter_subject: 'i.a.b' }, 1], [{ filter_subject: 'i.>' }, 0], [{ inactive_threshold: 1e12 }, 1], [{ max_deliver: 3 }, 0]]) {
+            const after = { ...info.config, ...change };
+            const { stderr } = midge(['consumer', 'edit', 'I', 'C', '--config', '-', '--dry-run'], JSON.stringify(after));
+            assert.deepEqual([consumerRisks(info, after, 'interest').length, stderr.split('warning:').length - 1], [risks, risks], stderr);
+        }
         await nc.close();
         return peer;
     },

@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { certs, load, Peer, runAll } from '../peer.mjs';
 import { deletions, JOBS, replacedMessage } from './jobs.mjs';
 import { Site, startConsole } from './site.mjs';
+import { steady } from './steady.mjs';
 import { shell, withUser } from './user.mjs';
 import { expectWarnings, LOGIN_REFUSED, PLAINTEXT, PLAIN_ERASE } from '../warnings.mjs';
 
@@ -24,7 +25,7 @@ async function jobsAndTheirCommands(user) {
     await user.visit(peer.console);
     await user.sees('No streams yet');
     await user.inspect('streams-empty');
-    for (const job of [...JOBS, replacedMessage])
+    for (const job of [...JOBS, replacedMessage, steady])
         await job(user, site);
     assert.equal(await shell(twin, STATE), await shell(peer, STATE));
     assert.equal(await shell(twin, 'midge object ls files --names'), await shell(peer, 'midge object ls files --names'));
@@ -103,7 +104,7 @@ expectWarnings({
     '*': [PLAINTEXT],
     theFlagAdmitsWhomTheClientPortAdmits: [LOGIN_REFUSED],
     jobsAndTheirCommands: [PLAIN_ERASE, /websocket handshake error: origin not allowed: not same origin/,
-        /websocket handshake error: the console's port accepts only a loopback 'Host'/, /^Problem key_stopped:/],
+        /websocket handshake error: the console's port accepts only a loopback 'Host'/, /^Problem (key_stopped|consumer_unread):/],
 });
 
 await runAll({

@@ -155,17 +155,26 @@ export class User {
         return bytes;
     }
 
+    // Makes all panels load their data, and waits until they have drawn it.
+    refresh = () => this.tab.run(() => import('./ui/panel.js').then((panel) => panel.refresh()));
+
+    // Only takes the pictures.
+    async shoot(name) {
+        const directory = process.env.SCREENSHOTS;
+        for (const [look, width] of directory ? [['dark', 1280], ['narrow', 375], ['light', 1280]] : []) {
+            await this.tab.resize(width, 800);
+            await this.tab.run(() => document.getElementById('toasts')?.replaceChildren());
+            await this.tab.send('Emulation.setEmulatedMedia', { features: [{ name: 'prefers-color-scheme', value: look === 'dark' ? 'dark' : 'light' }] });
+            writeFileSync(join(directory, `${name}-${look}.png`), await this.tab.screenshot());
+        }
+    }
+
     // Checks that nothing is cut off, that no text has become an element or has run, and that the page has had no error.
     async inspect(name) {
-        const directory = process.env.SCREENSHOTS;
         await this.lists('[aria-busy]', []);
-        for (const [look, width] of [...directory ? [['dark', 1280]] : [], ['narrow', 375], ['light', 1280]]) {
+        await this.shoot(name);
+        for (const [look, width] of [['narrow', 375], ['light', 1280]]) {
             await this.tab.resize(width, 800);
-            if (directory) {
-                await this.tab.run(() => document.getElementById('toasts').replaceChildren());
-                await this.tab.send('Emulation.setEmulatedMedia', { features: [{ name: 'prefers-color-scheme', value: look === 'dark' ? 'dark' : 'light' }] });
-                writeFileSync(join(directory, `${name}-${look}.png`), await this.tab.screenshot());
-            }
             assert.deepEqual(await this.tab.run(() => [document.documentElement, ...document.querySelectorAll('.rows, .card, dialog')]
                 .filter((e) => e.scrollWidth > e.clientWidth + 1).map((e) => e.textContent.slice(0, 80))), [], `${name} is cut off (${look})`);
         }

@@ -1,163 +1,227 @@
 // Walks over the messages of a stream by message gets. No consumer is created, so browsing also works on a work queue,
-// and never changes what is delivered or kept.
+// needs only the right to read, and never changes what is delivered or kept.
+import { NoReplyError } from './connection.js';
 
 /** @typedef {import('./jetstream.js').JetStream} JetStream */
+/** @typedef {AsyncGenerator<{ messages: StoredMessage[], done: number }>} Walk `done` grows from 0 to 1 */
 
-const IN_FLIGHT_MAX = 32;
+const LANES_FIRST = 32;
+const LANES_MAX = 1024;
 const IN_FLIGHT_BYTES = 4 << 20;
-const WINDOW_MESSAGES = 64;
-const WINDOW_BYTES = 16 << 20;
-/** A page ends after this many messages were examined, even if it is not full. */
-export const EXAMINED_MAX = 5000;
-const PAGE_BYTES = 32 << 20;
-const PAGE_MS = 5000;
-const BRIEF_MS = 300;
+const LANE_MESSAGES = 16;
+const WINDOW_BYTES = 32 << 20;
 
 /** @type {(a: bigint, b: bigint) => bigint} */
 const max = (a, b) => (a > b ? a : b);
+/** @type {(a: bigint, b: bigint) => bigint} */
+const min = (a, b) => (a < b ? a : b);
 
 /**
- * Yields the messages from `low` to `high` that match the filter, oldest first.
+ * Returns the matches from `low` to `high` in order, or undefined if they are too many for this stride.
  *
- * A get returns the first match at or after a sequence. Gets for adjacent sequences are sent together while their replies
- * differ, which saves round trips in a dense range and wastes few in a sparse one.
- * @param {JetStream} js
- * @param {StreamInfo} stream
- * @param {string} filter
- * @param {bigint} low
- * @param {bigint} high
- * @returns {AsyncGenerator<StoredMessage>}
+ * A get returns the first match at or after a sequence. The range is cut into lanes of `stride` sequences, and each
+ * round trip has one get for each lane that is not finished.
+ * @type {(js: JetStream, stream: StreamInfo, filter: string, low: bigint, high: bigint, stride: bigint) =>
+ *     Promise<StoredMessage[] | undefined>}
  */
-export async function* forward(js, stream, filter, low, high) {
-    let largest = 1 + stream.state.bytes / Math.max(1, stream.state.messages);
-    for (let next = max(low, 1n), wanted = 8; next <= high;) {
-        const width = Math.max(
-            1,
-            Math.min(wanted, IN_FLIGHT_MAX, Math.floor(IN_FLIGHT_BYTES / largest), Number(high - next) + 1),
+async function readWindow(js, stream, filter, low, high, stride) {
+    /** @type {{ next: bigint, last: bigint, found: StoredMessage[] }[]} */
+    const lanes = [];
+    for (let next = low; next <= high; next += stride)
+        lanes.push({ next, last: min(high, next + stride - 1n), found: [] });
+    for (let open = lanes, round = 0, bytes = 0; open.length > 0; round++) {
+        // A lane that has hardly advanced after a few rounds will not finish in time.
+        const lags = round === 4 && open.some(({ next, last }) => 16n * (last - next) > 15n * stride);
+        if (lags || round > LANE_MESSAGES || bytes > WINDOW_BYTES) return undefined;
+        const replies = await js.nextMessages(
+            stream,
+            filter,
+            open.map(({ next }) => next),
         );
-        const first = next;
-        const replies = await Promise.all(
-            Array.from({ length: width }, (_, i) =>
-                js.message(stream, { seq: first + BigInt(i), next_by_subj: filter }),
-            ),
-        );
-        let distinct = 0;
-        for (const message of replies) {
-            if (message === undefined || message.seq > high) return;
-            if (message.seq < next) continue;
-            distinct++;
-            next = message.seq + 1n;
-            largest = Math.max(largest, message.data.length);
-            yield message;
-        }
-        wanted = distinct * 2 > width && distinct > 1 ? 2 * width : next === first + 1n ? 2 : distinct;
-    }
-}
-
-/**
- * Yields the messages of a range, newest first. A range that has too many to hold is halved.
- * @type {typeof forward}
- */
-async function* reversed(js, stream, filter, low, high) {
-    const found = [];
-    let bytes = 0;
-    for await (const message of forward(js, stream, filter, low, high)) {
-        bytes += message.data.length;
-        if (found.push(message) > WINDOW_MESSAGES || (bytes > WINDOW_BYTES && found.length > 1)) {
-            const first = found[0].seq,
-                middle = (first + high + 1n) / 2n;
-            found.length = 0;
-            yield* reversed(js, stream, filter, middle, high);
-            yield* reversed(js, stream, filter, first, middle - 1n);
-            return;
-        }
-    }
-    yield* found.reverse();
-}
-
-/**
- * Yields the messages from `high` down to `low`. The API only reads forward, so this reads windows of sequences, which
- * grow while they hold few matches.
- * @type {typeof forward}
- */
-export async function* backward(js, stream, filter, low, high) {
-    const last = filter === '>' ? { seq: high } : await js.message(stream, { last_by_subj: filter });
-    if (last === undefined) return;
-    low = max(low, BigInt(stream.state.first_seq));
-    for (let top = last.seq < high ? last.seq : high, width = 32n; top >= low;) {
-        const bottom = max(low, top - width + 1n);
-        let found = 0;
-        for await (const message of reversed(js, stream, filter, bottom, top)) {
-            found++;
-            yield message;
-        }
-        top = bottom - 1n;
-        width = found === 0 ? width * 16n : found < 16 ? width * 3n : width;
-    }
-}
-
-/**
- * @typedef {object} Page
- * @property {StoredMessage[]} messages
- * @property {number} examined
- * @property {bigint} [resume] the sequence at which the walk goes on, unless it has reached its end
- */
-
-/**
- * Collects up to `size` messages of a walk that `accept` takes. The work is bounded even if it takes none.
- * @param {AsyncGenerator<StoredMessage>} walk
- * @param {number} size
- * @param {AbortSignal} signal
- * @param {(message: StoredMessage) => boolean | Promise<boolean>} [accept]
- * @param {number} [ms] how long it may work
- * @returns {Promise<Page>}
- */
-export async function page(walk, size, signal, accept = () => true, ms = PAGE_MS) {
-    const messages = [],
-        end = Date.now() + ms;
-    let examined = 0,
-        bytes = 0;
-    for await (const message of walk) {
-        signal.throwIfAborted();
-        if (
-            messages.length === size ||
-            examined === EXAMINED_MAX ||
-            bytes > PAGE_BYTES ||
-            (examined > 0 && Date.now() > end)
-        )
-            return { messages, examined, resume: message.seq };
-        examined++;
-        if (await accept(message)) {
-            messages.push(message);
+        open = open.filter((lane, i) => {
+            const message = replies[i];
+            if (message === undefined || message.seq > lane.last) return false;
+            lane.found.push(message);
+            lane.next = message.seq + 1n;
             bytes += message.data.length;
-        }
+            return lane.next <= lane.last;
+        });
     }
-    return { messages, examined };
+    return lanes.flatMap(({ found }) => found);
 }
 
 /**
- * Returns a page of the last messages of the subjects that match the filter, with the latest change first. That is how
- * buckets and MQTT's records are listed: the cost depends on the page, and not on the number of subjects.
+ * Yields the messages from `low` to `high` that match the filter, in batches. The stride grows where few sequences
+ * match, so the cost depends on the matches and not on the range.
  * @param {JetStream} js
  * @param {StreamInfo} stream
- * @param {{ filter: string, from?: bigint, size: number, signal: AbortSignal, accept(message: StoredMessage): boolean, brief: boolean }} query
- *     With `brief`, the caller has something to show already, and the page ends soon.
+ * @param {{ filter?: string, low?: bigint, high?: bigint, newestFirst?: boolean }} range
+ * @returns {Walk}
  */
-export function lastValues(js, stream, { filter, from, size, signal, accept, brief }) {
-    const seen = new Set();
-    const mayBeSuperseded = from !== undefined && stream.state.messages > (stream.state.num_subjects ?? 0);
-    return page(
-        backward(js, stream, filter, 1n, from ?? BigInt(stream.state.last_seq)),
+export async function* walk(js, stream, { filter = '>', low = 1n, high, newestFirst = false }) {
+    const { state } = stream;
+    const end = filter === '>' ? BigInt(state.last_seq) : (await js.message(stream, { last_by_subj: filter }))?.seq;
+    low = max(max(low, 1n), BigInt(state.first_seq));
+    high = min(high ?? BigInt(state.last_seq), end ?? 0n);
+    const all = Number(high - low + 1n);
+    let largest = 1 + state.bytes / Math.max(1, state.messages);
+    for (let wanted = LANES_FIRST, stride = 1n; low <= high;) {
+        const lanes = Math.min(wanted, Math.ceil(IN_FLIGHT_BYTES / largest)),
+            span = BigInt(lanes) * stride - 1n;
+        /** @type {bigint[]} */
+        const [from, to] = newestFirst ? [max(low, high - span), high] : [low, min(high, low + span)];
+        let messages;
+        try {
+            messages = await readWindow(js, stream, filter, from, to, stride);
+        } catch (error) {
+            // Unexpectedly large messages may have been too much for the link, or the server has restarted.
+            if (!(error instanceof NoReplyError) || wanted <= LANES_FIRST) throw error;
+            wanted = LANES_FIRST / 4;
+            continue;
+        }
+        if (messages === undefined) {
+            stride = max(1n, stride / 8n);
+            continue;
+        }
+        if (newestFirst) high = from - 1n;
+        else low = to + 1n;
+        const perLane = messages.length / lanes;
+        largest = messages.reduce((size, { data }) => Math.max(size, data.length), largest);
+        wanted = perLane >= 0.5 ? Math.min(2 * wanted, LANES_MAX) : wanted;
+        if (perLane === 0) stride *= 16n;
+        else if (perLane < 0.7 || (stride > 1n && perLane < 2)) stride *= 3n;
+        else if (perLane > 0.9 * Number(stride)) stride = 1n;
+        yield { messages: newestFirst ? messages.reverse() : messages, done: 1 - Number(high - low + 1n) / all };
+    }
+}
+
+/** How many messages may be tested at once, each perhaps while it is decompressed. */
+const TESTED_TOGETHER = 16;
+const FOUND_BYTES = 32 << 20;
+
+/**
+ * Collects the messages of a walk that a test accepts. It works in the background, and can be stopped and continued.
+ * A page of a list is a search that accepts everything.
+ * @template [T=StoredMessage]
+ */
+export class Search {
+    /** @type {T[]} */
+    found = [];
+    examined = 0;
+    done = 0;
+    /** @type {'stopped' | 'running' | 'ended'} */
+    state = 'stopped';
+    /** @type {bigint | undefined} the sequence of the first match for which there was no room */
+    resume;
+    /** @type {unknown} why it has failed */
+    error;
+    /** The time that it has worked. */
+    ms = 0;
+
+    #bytes = 0;
+    #walk;
+    #options;
+    /** @type {Promise<void> | undefined} */
+    #running;
+    /** @type {AbortSignal | undefined} */
+    #signal;
+
+    /**
+     * @param {Walk} source
+     * @param {object} options
+     * @param {number} options.size the most matches
+     * @param {(message: StoredMessage) => boolean | Promise<boolean>} [options.accept]
+     * @param {(message: StoredMessage) => T} [options.summarize] returns what to keep of a match, without its payload
+     */
+    constructor(source, options) {
+        this.#walk = source;
+        this.#options = options;
+    }
+
+    /**
+     * Starts or continues. Resolves when the search has stopped or ended, and never rejects.
+     * @param {AbortSignal} signal stops it
+     */
+    run(signal) {
+        this.#signal = signal;
+        if (this.state === 'stopped') this.state = 'running';
+        return (this.#running ??= this.#work().finally(() => (this.#running = undefined)));
+    }
+
+    async #work() {
+        const began = performance.now();
+        try {
+            while (this.state === 'running' && !this.#signal?.aborted) await this.#step();
+        } catch (error) {
+            this.error = error;
+            this.state = 'ended';
+        }
+        this.stop();
+        this.ms += performance.now() - began;
+    }
+
+    stop() {
+        if (this.state === 'running') this.state = 'stopped';
+    }
+
+    async #step() {
+        const { size, accept = () => true, summarize } = this.#options;
+        const { value: batch } = await this.#walk.next();
+        /** @type {StoredMessage[]} */
+        const messages = batch?.messages ?? [];
+        for (let at = 0; at < messages.length; at += TESTED_TOGETHER) {
+            const some = messages.slice(at, at + TESTED_TOGETHER),
+                tests = some.map(accept);
+            const verdicts = tests.some((test) => test instanceof Promise) ? await Promise.all(tests) : tests;
+            for (const [i, message] of some.entries()) {
+                if (verdicts[i] && (this.found.length >= size || this.#bytes > FOUND_BYTES)) {
+                    this.resume = message.seq;
+                    this.state = 'ended';
+                    return;
+                }
+                this.examined++;
+                if (!verdicts[i]) continue;
+                this.found.push(summarize ? summarize(message) : /** @type {T} */ (message));
+                this.#bytes += summarize ? 0 : message.data.length;
+            }
+        }
+        this.done = batch?.done ?? 1;
+        if (this.done === 1) this.state = 'ended';
+    }
+}
+
+/**
+ * Returns a finished search, for a range that is known to be short or to have enough matches.
+ * @type {(source: Walk, signal: AbortSignal, options: ConstructorParameters<typeof Search<StoredMessage>>[1]) =>
+ *     Promise<Search>}
+ */
+export async function page(source, signal, options) {
+    const search = new Search(source, options);
+    await search.run(signal);
+    signal.throwIfAborted();
+    if (search.error !== undefined) throw search.error;
+    return search;
+}
+
+/**
+ * Returns a search for the last messages of the subjects that match the filter, with the latest change first. That is
+ * how buckets and MQTT's records are listed: the cost depends on the page, and not on the number of subjects.
+ * @param {JetStream} js
+ * @param {StreamInfo} stream
+ * @param {{ filter: string, from?: bigint, size: number, accept(message: StoredMessage): boolean }} query
+ * @returns {Search}
+ */
+export function lastValues(js, stream, { filter, from, size, accept }) {
+    const seen = new Set(),
+        hasHistory = stream.state.messages > (stream.state.num_subjects ?? 0);
+    return new Search(walk(js, stream, { filter, high: from, newestFirst: true }), {
         size,
-        signal,
-        async (message) => {
+        accept(message) {
             if (seen.has(message.subject)) return false;
-            seen.add(message.subject);
-            return (
-                accept(message) &&
-                (!mayBeSuperseded || (await js.message(stream, { last_by_subj: message.subject }))?.seq === message.seq)
-            );
+            if (hasHistory) seen.add(message.subject);
+            if (!accept(message)) return false;
+            if (!hasHistory || from === undefined) return true;
+            return js.message(stream, { last_by_subj: message.subject }).then((last) => last?.seq === message.seq);
         },
-        brief ? BRIEF_MS : PAGE_MS,
-    );
+    });
 }

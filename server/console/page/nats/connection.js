@@ -1,8 +1,10 @@
 // A NATS connection over WebSocket to the server that has served this page. It reconnects until the login is refused.
 import { encode, randomToken } from '../text/bytes.js';
 import { checkSubject, Reader, writePublish } from './protocol.js';
+import { permits } from './rights.js';
 
 const TIMEOUT_MS = 5000;
+const GATHER_MS = 300;
 const PING_MS = 5000;
 const PINGS_MAX = 3;
 const RETRY_MAX_MS = 2000;
@@ -49,6 +51,8 @@ export class Connection extends EventTarget {
     online = false;
     /** @type {Error | undefined} why the connection has ended for good */
     refusal;
+    /** @type {UserInfo['data'] | undefined} unless the user may not ask for it */
+    user;
 
     #login;
     #inbox;
@@ -124,6 +128,71 @@ export class Connection extends EventTarget {
             clearTimeout(timer);
             this.#requests.delete(reply);
         });
+    }
+
+    /**
+     * Sends requests to one subject in one write, and passes each reply to `onReply`. That costs far less than `request`
+     * for each. The timeout begins again with every reply, so a slow link is no failure.
+     * @param {string} subject
+     * @param {string[]} bodies in ASCII
+     * @param {(reply: Message, index: number) => void} onReply
+     * @returns {Promise<void>}
+     */
+    async requestAll(subject, bodies, onReply) {
+        if (bodies.length === 0) return;
+        checkSubject(subject, { wildcards: true });
+        await this.#ready(subject);
+        const { promise, resolve, reject } = Promise.withResolvers();
+        const replies = bodies.map(() => `${this.#inbox}.${++this.#lastId}`);
+        let left = bodies.length,
+            leftBefore = left;
+        const timer = setInterval(() => {
+            if (left === leftBefore) reject(new NoReplyError(`No reply on ${subject} within ${TIMEOUT_MS / 1000} s.`));
+            leftBefore = left;
+        }, TIMEOUT_MS);
+        const lines = replies.map((reply, i) => {
+            const take = (/** @type {Message} */ message) => {
+                this.#requests.delete(reply);
+                onReply(message, i);
+                if (--left === 0) resolve(undefined);
+            };
+            this.#requests.set(reply, { subject, resolve: take, reject });
+            return `PUB ${subject} ${reply} ${bodies[i].length}\r\n${bodies[i]}`;
+        });
+        this.#send(lines.join('\r\n'));
+        await promise.finally(() => {
+            clearInterval(timer);
+            if (left > 0) replies.forEach((reply) => this.#requests.delete(reply));
+        });
+    }
+
+    /**
+     * Sends a request that several servers answer, and returns the replies that arrive soon after the first.
+     * @param {string} subject
+     * @param {Bytes} data
+     * @returns {Promise<Message[]>}
+     */
+    async gather(subject, data) {
+        await this.#ready(subject);
+        const reply = `${this.#inbox}.${++this.#lastId}`,
+            { promise, resolve, reject } = Promise.withResolvers();
+        /** @type {Message[]} */
+        const replies = [];
+        const timer = setTimeout(() => reject(new NoReplyError(`No reply on ${subject}.`)), TIMEOUT_MS);
+        const take = (/** @type {Message} */ message) => {
+            if (replies.push(message) === 1) setTimeout(resolve, this.info.cluster ? GATHER_MS : 0, replies);
+        };
+        this.#requests.set(reply, { subject, resolve: take, reject });
+        this.#socket?.send(writePublish({ subject, reply, headers: [], data }, this.info.max_payload));
+        return promise.finally(() => {
+            clearTimeout(timer);
+            this.#requests.delete(reply);
+        });
+    }
+
+    /** @param {string} subject Returns false if the user is known to lack the right to publish to it. */
+    may(subject) {
+        return permits(this.user?.permissions?.publish, subject);
     }
 
     /**

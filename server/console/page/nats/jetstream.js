@@ -9,6 +9,8 @@ export const ERRORS = {
     unavailable: 10008,
     noConsumer: 10014,
     noMessage: 10037,
+    noSequence: 10043,
+    deleteFailed: 10057,
     noStream: 10059,
     wrongSequence: 10071,
     sequenceInFlight: 10164,
@@ -67,10 +69,21 @@ export async function mapSome(items, work) {
     return results;
 }
 
+/** @type {(m: Config) => StoredMessage} reads the `message` of a reply */
+const storedMessage = ({ subject, seq, time, data, hdrs }) => ({
+    subject,
+    seq: BigInt(seq),
+    time,
+    data: fromBase64(data),
+    headers: readHeaders(fromBase64(hdrs)).headers,
+});
+
 export class JetStream {
     #nc;
     #options;
     #prefix;
+    /** @type {Set<string>} the subjects of message gets that have been answered */
+    #readable = new Set();
 
     /**
      * @param {import('./connection.js').Connection} nc
@@ -85,6 +98,16 @@ export class JetStream {
     /** @param {string} endpoint such as "STREAM.INFO.ORDERS" */
     subject(endpoint) {
         return `${this.#prefix}.${endpoint}`;
+    }
+
+    /** @param {string} endpoint Returns false if the user is known to lack the right to call it. */
+    may(endpoint) {
+        return this.#nc.may(this.subject(endpoint));
+    }
+
+    /** Whether this is the server's own JetStream. The ack subjects of another domain may mean other consumers here. */
+    get isLocal() {
+        return !this.#options.domain || this.#options.domain === this.#nc.info.domain;
     }
 
     /** @param {string} subject A key of a bucket in another domain is written through that domain's API. */
@@ -176,18 +199,54 @@ export class JetStream {
     async message({ config }, query) {
         try {
             const { message: m } = await this.call(`STREAM.MSG.GET.${config.name}`, query);
-            return {
-                subject: m.subject,
-                seq: BigInt(m.seq),
-                time: m.time,
-                data: fromBase64(m.data),
-                ...readHeaders(fromBase64(m.hdrs)),
-            };
+            return storedMessage(m);
         } catch (error) {
             if (hasCode(error, ERRORS.noMessage)) return undefined;
             if (error instanceof PermissionError && config.allow_direct) return this.#directMessage(config.name, query);
             throw error;
         }
+    }
+
+    /**
+     * Reads the first message that matches the filter at or after each of the sequences, in one round trip.
+     * @param {StreamInfo} stream
+     * @param {string} filter
+     * @param {bigint[]} sequences
+     * @returns {Promise<(StoredMessage | undefined)[]>}
+     */
+    async nextMessages(stream, filter, sequences) {
+        const quoted = JSON.stringify(filter).replace(
+            /[^ -~]/g,
+            (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`,
+        );
+        const bodies = sequences.map((seq) => `{"seq":${seq},"next_by_subj":${quoted}}`);
+        /** @type {(StoredMessage | undefined)[]} */
+        const messages = new Array(sequences.length);
+        const answered = new Uint8Array(sequences.length);
+        /** @type {(reply: Message, i: number) => void} */
+        const take = ({ data }, i) => {
+            const { message, error } = parseObject(decode(data)) ?? {};
+            messages[i] = message && storedMessage(message);
+            answered[i] = Number(message !== undefined || error?.err_code === ERRORS.noMessage);
+        };
+        // The server logs each request that it refuses, so a single one finds out whether the user may get messages.
+        const subject = this.subject(`STREAM.MSG.GET.${stream.config.name}`),
+            known = this.#readable.has(subject);
+        try {
+            await this.#nc.requestAll(subject, known ? bodies : bodies.slice(0, 1), take);
+            this.#readable.add(subject);
+            if (!known) await this.#nc.requestAll(subject, bodies.slice(1), (reply, i) => take(reply, i + 1));
+        } catch (error) {
+            if (!(error instanceof PermissionError || error instanceof NoRespondersError)) throw error;
+        }
+        // A single get waits for an election, falls back to a direct get, and reports errors.
+        await mapSome(
+            [...answered.keys()].filter((i) => !answered[i]),
+            async (i) => {
+                messages[i] = await this.message(stream, { seq: sequences[i], next_by_subj: filter });
+            },
+        );
+        return messages;
     }
 
     /**
@@ -213,7 +272,7 @@ export class JetStream {
         const added = { ...m, headers: m.headers.splice(-DIRECT_HEADERS.length) };
         const [, subject, seq, time] = DIRECT_HEADERS.map((name) => header(added, name));
         if (subject !== undefined && seq !== undefined && time !== undefined)
-            return { subject, seq: BigInt(parse(seq)), time, data: m.data, headers: m.headers };
+            return { subject, seq: BigInt(parse(seq)), time, data: m.data.slice(), headers: m.headers };
         if (m.status === 404) return undefined;
         throw new Error(`A direct get has failed with status ${m.status}.`);
     }

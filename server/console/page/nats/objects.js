@@ -1,7 +1,7 @@
 // The object store, in the format of the NATS client libraries: chunks on $O.BUCKET.C.NUID, and a record on $O.BUCKET.M.NAME.
 import { concat, decode, encode, randomToken, toBase64Url } from '../text/bytes.js';
 import { parseObject, stringify } from '../text/json.js';
-import { forward } from './browse.js';
+import { walk } from './browse.js';
 import { NoReplyError } from './connection.js';
 import { mapSome, token } from './jetstream.js';
 
@@ -116,9 +116,12 @@ export class ObjectStore {
             info = await js.streamInfo(this.stream);
         const chunks = [];
         let size = 0;
-        for await (const { data } of forward(js, info, this.#chunks(record), 1n, BigInt(info.state.last_seq))) {
-            chunks.push(data);
-            size += data.length;
+        for await (const { messages } of walk(js, info, { filter: this.#chunks(record) })) {
+            for (const { data } of messages) {
+                if (size >= record.size) break;
+                chunks.push(data);
+                size += data.length;
+            }
             if (size >= record.size) break;
             onProgress(size / record.size);
         }

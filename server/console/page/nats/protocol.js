@@ -1,7 +1,8 @@
 // The bytes of the NATS client protocol.
 import { concat, decode, encode } from '../text/bytes.js';
 
-const LF = 10;
+/** It turns each byte into one character, so offsets in its text are those in the bytes. */
+const bytewise = new TextDecoder('latin1');
 
 /**
  * Throws unless the text is a subject. A space or a line break would change the meaning of a protocol line.
@@ -23,6 +24,7 @@ export function checkSubject(subject, { wildcards = false } = {}) {
  * @returns {{ status?: number, headers: Fields }}
  */
 export function readHeaders(block) {
+    if (block.length === 0) return { headers: [] };
     const [first, ...lines] = decode(block).split('\r\n');
     const status = /^NATS\/1\.0 +(\d{3})/.exec(first)?.[1];
     return {
@@ -75,7 +77,7 @@ export class Reader {
     /**
      * @param {(verb: string, rest: string) => void} onLine
      * @param {(sid: string, size: number, read: () => Message) => void} onMessage `read` is not called for a message
-     *     that is only counted, which makes that cheap.
+     *     that is only counted, which makes that cheap. The payload is a part of a larger buffer.
      */
     constructor(onLine, onMessage) {
         this.#onLine = onLine;
@@ -87,21 +89,27 @@ export class Reader {
         this.#pieces.push(piece);
         this.#length += piece.length;
         if (this.#length < this.#needed) return;
-        let rest = this.#pieces.length === 1 ? piece : concat(this.#pieces);
-        for (let used = this.#take(rest); used > 0; used = this.#take(rest)) rest = rest.subarray(used);
+        const bytes = this.#pieces.length === 1 ? piece : concat(this.#pieces),
+            text = bytewise.decode(bytes);
+        let at = 0;
+        for (let next; (next = this.#take(bytes, text, at)) > at;) at = next;
+        const rest = bytes.subarray(at);
         this.#pieces = rest.length > 0 ? [rest] : [];
         this.#length = rest.length;
     }
 
     /**
-     * Handles the first line or message, and returns its length. Returns 0 if it is incomplete.
+     * Handles the line or message at an offset, and returns the offset after it. Returns 0 if it is incomplete.
      * @param {Bytes} bytes
+     * @param {string} text the same bytes; decoding them once costs far less than decoding each line
+     * @param {number} at
      */
-    #take(bytes) {
-        const start = bytes.indexOf(LF) + 1;
+    #take(bytes, text, at) {
+        const start = text.indexOf('\n', at) + 1;
         this.#needed = 0;
         if (start === 0) return 0;
-        const line = decode(bytes.subarray(0, start - 2));
+        const ascii = text.slice(at, start - 2),
+            line = /[^ -~]/.test(ascii) ? decode(bytes.subarray(at, start - 2)) : ascii;
         const [verb, subject, sid, ...more] = line.split(/ +/);
         if (verb !== 'MSG' && verb !== 'HMSG') {
             this.#onLine(verb, line.slice(verb.length + 1));
@@ -110,14 +118,14 @@ export class Reader {
         const end = start + Number(more.pop());
         const body = start + (verb === 'HMSG' ? Number(more.pop()) : 0);
         if (bytes.length < end + 2) {
-            this.#needed = end + 2;
+            this.#needed = end + 2 - at;
             return 0;
         }
         this.#onMessage(sid, end - start, () => ({
             subject,
             reply: more[0],
-            data: bytes.slice(body, end),
-            ...readHeaders(bytes.subarray(start, body)),
+            data: bytes.subarray(body, end),
+            ...(body > start ? readHeaders(bytes.subarray(start, body)) : { headers: [] }),
         }));
         return end + 2;
     }

@@ -1,4 +1,4 @@
-// Judges what the creation or change of a stream can destroy, and adds the safeguards that the commands add.
+// Judges what the creation or change of a stream or consumer can destroy, and adds the safeguards that the commands add.
 //
 // The commands have the same rules in server/cli/declare/risks.c and server/cli/pin.c. Both are tested against
 // tests/tools/risks.json, so change all three together.
@@ -6,6 +6,7 @@ import { encode } from '../text/bytes.js';
 import { stringify } from '../text/json.js';
 import { plural, size, writeDuration } from '../text/units.js';
 import { ERRORS, hasCode } from './jetstream.js';
+import { includes } from './rights.js';
 
 /** The kinds of risk, the gravest first. */
 export const HEADLINES = {
@@ -76,7 +77,8 @@ function* limitRisks({ config: before, state, ts }, after) {
     const [most, mostBytes, each] = [after.max_msgs, after.max_bytes, after.max_msgs_per_subject].map(number);
     const all = plural(state.messages, 'message'),
         age = Math.floor((Date.parse(ts ?? '') - Date.parse(state.first_ts)) / 1000);
-    // A stream that refuses new messages at a limit loses only what exceeds it when it is set. The margin is for those that arrive until then.
+    // A stream that refuses new messages at a limit loses only what exceeds it when it is set. The margin is for
+    // those that arrive until then.
     const harmless = (/** @type {number} */ used, /** @type {number} */ limit) =>
         after.discard === 'new' && used <= limit / 2;
     const texts = [
@@ -85,10 +87,14 @@ function* limitRisks({ config: before, state, ts }, after) {
             `It removes ${Math.max(0, state.messages - most)} of its ${all} now, and never keeps more than ${most}.`,
         lowered('max_bytes') &&
             !harmless(state.bytes, mostBytes) &&
-            `It removes ${size(Math.max(0, state.bytes - mostBytes))} of its ${size(state.bytes)} now, and never keeps more than ${size(mostBytes)}.`,
+            `It removes ${size(Math.max(0, state.bytes - mostBytes))} of its ${size(state.bytes)} now, ` +
+                `and never keeps more than ${size(mostBytes)}.`,
         lowered('max_age') &&
             `It removes each message at the age of ${writeDuration(Math.ceil(number(after.max_age)))}. ` +
-                `It has ${all}${state.messages > 0 && age > 0 ? `, and the oldest is ${writeDuration(BigInt(age) * 1000_000_000n)} old` : ''}.`,
+                `It has ${all}` +
+                (state.messages > 0 && age > 0
+                    ? `, and the oldest is ${writeDuration(BigInt(age) * 1000_000_000n)} old.`
+                    : '.'),
         lowered('max_msgs_per_subject') &&
             `It keeps only the last ${each} of each subject, and removes at least ` +
                 `${Math.max(0, state.messages - each * (state.num_subjects ?? state.messages))} of its ${all} now.`,
@@ -174,7 +180,9 @@ function* sourceRisks(info, after, origins) {
         if ((!info?.config.mirror && !has.has(originKey(state))) || isQueue(origins.get(originKey(state))?.info))
             yield {
                 kind: 'removes',
-                text: `It has not copied ${state.error ? 'at least ' : ''}${plural(state.lag ?? 0, 'message')} of ${state.name}, which that stream may remove.`,
+                text:
+                    `It has not copied ${state.error ? 'at least ' : ''}${plural(state.lag ?? 0, 'message')} ` +
+                    `of ${state.name}, which that stream may remove.`,
             };
     }
 }
@@ -253,6 +261,24 @@ export async function loadOrigins(js, info, after, origins) {
             info !== undefined && info.state.messages > 0 && (await holdsCopies(js, info, source, origin.info));
         origins.set(sourceKey(source), origin);
     }
+}
+
+/** @type {(config: Config) => string[]} */
+const filtersIn = ({ filter_subjects: several, filter_subject: one }) =>
+    several?.length > 0 ? [several].flat().map(String) : [`${one || '>'}`];
+
+/** @type {(info: ConsumerInfo, after: Config, retention: string) => Risk[]} `retention` is that of its stream */
+export function consumerRisks({ config: before, num_pending: pending, num_ack_pending: open }, after, retention) {
+    const idle = number(after.inactive_threshold);
+    const narrows = filtersIn(before).some((old) => !filtersIn(after).some((filter) => includes(filter, old)));
+    return [
+        idle > 0 &&
+            idle < (number(before.inactive_threshold) || Infinity) &&
+            `The server deletes it with its position after ${writeDuration(Math.ceil(idle))} without a client.`,
+        retention === 'interest' &&
+            narrows &&
+            `The stream removes up to ${plural(pending + open, 'message')} that only its old filter needs.`,
+    ].flatMap((text) => (text ? [{ kind: 'removes', text }] : []));
 }
 
 /**

@@ -9,6 +9,8 @@ const FIRST_WAIT_MS = 400;
 /**
  * @typedef {object} Findings
  * @property {ConsumerInfo[]} consumers
+ * @property {StreamInfo[]} infos of the streams
+ * @property {string[]} missing the streams  that have not replied
  * @property {number} streams how many streams were examined
  * @property {number} total how many there are
  * @property {boolean} done
@@ -22,8 +24,8 @@ const FIRST_WAIT_MS = 400;
 async function survey({ js, signal }, found) {
     do {
         signal.throwIfAborted();
-        /** @type {{ total: number, limit: number, streams: StreamInfo[] }} */
-        const { total, limit, streams } = await js.call('STREAM.LIST', { offset: found.streams }, 10000);
+        /** @type {{ total: number, limit: number, streams: StreamInfo[], missing?: string[] }} */
+        const { total, limit, streams, missing } = await js.call('STREAM.LIST', { offset: found.streams }, 10000);
         const used = streams.filter(
             ({ config, state }) => state.consumer_count > 0 && !config.name.startsWith('$MQTT_'),
         );
@@ -35,6 +37,8 @@ async function survey({ js, signal }, found) {
             }),
         );
         found.consumers = found.consumers.concat(lists.flat());
+        found.infos = found.infos.concat(streams);
+        found.missing = found.missing.concat(missing ?? []);
         found.total = total;
         found.streams = Math.min(total, found.streams + limit);
     } while (found.streams < found.total && found.consumers.length < CONSUMERS_MAX);
@@ -57,7 +61,7 @@ export function consumerSurvey(context) {
 
     const start = async () => {
         /** @type {Findings} */
-        const found = { consumers: [], streams: 0, total: 0, done: false };
+        const found = { consumers: [], infos: [], missing: [], streams: 0, total: 0, done: false };
         const began = Date.now();
         shown = shown?.done ? shown : found;
         try {

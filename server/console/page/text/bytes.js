@@ -1,5 +1,9 @@
 // Conversions between bytes and text.
 
+const EMPTY = new Uint8Array(0);
+const SLAB = 16 << 10;
+let slab = EMPTY,
+    slabUsed = 0;
 const encoder = new TextEncoder();
 const lenient = new TextDecoder('utf-8', { ignoreBOM: true });
 const strict = new TextDecoder('utf-8', { ignoreBOM: true, fatal: true });
@@ -34,10 +38,18 @@ export function concat(parts) {
     return all;
 }
 
+/** @param {number} size Small arrays share a buffer, because a search would spend much of its time allocating them. */
+function allocate(size) {
+    if (size > SLAB / 8) return new Uint8Array(size);
+    if (slabUsed + size > slab.length) [slab, slabUsed] = [new Uint8Array(SLAB), 0];
+    return slab.subarray(slabUsed, (slabUsed += size));
+}
+
 /** @param {string} text either alphabet of base64 */
 export function fromBase64(text = '') {
+    if (text === '') return EMPTY;
     const binary = atob(text.replaceAll('-', '+').replaceAll('_', '/'));
-    const bytes = new Uint8Array(binary.length);
+    const bytes = allocate(binary.length);
     for (let i = 0; i < bytes.length; i++) bytes[i] = binary.charCodeAt(i);
     return bytes;
 }

@@ -34,16 +34,41 @@ export function parseObject(text = '') {
     }
 }
 
+/** @type {(text: string) => string} replaces the escapes of JSON's strings by their characters */
+export const unescaped = (text) =>
+    text.replace(/\\(?:u[\da-fA-F]{4}|["\\/bfnrt])/g, (escape) => JSON.parse(`"${escape}"`));
+
+/**
+ * Replaces the escapes that JSON does not need, so "M\u00fcller" is shown as "Müller". Invisible characters keep theirs.
+ * @param {string} text
+ */
+export const readable = (text) =>
+    text.replace(/(?:\\ud[89ab][\da-f]{2})?\\(?:u[\da-f]{4}|.)/gi, (escape) => {
+        const letter = unescaped(escape);
+        return /[\p{C}\p{Zl}\p{Zp}"\\]/u.test(letter) ? escape : letter;
+    });
+
+/** @param {string} text Returns why the text is no JSON, or undefined if it is. */
+export function jsonError(text) {
+    try {
+        JSON.parse(text);
+        return undefined;
+    } catch (error) {
+        return error instanceof Error ? error.message : `${error}`;
+    }
+}
+
 const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\],:"]+/g;
 const INDENT_MAX = 32;
 
 /**
- * Indents a JSON object or array without changing any token, so numbers and repeated keys stay as they were sent.
+ * Indents a JSON object or array without changing any value, so numbers and repeated keys stay as they were sent.
  * Returns undefined for any other text.
  * @param {string} text
+ * @param {number} most the characters to lay out
  * @returns {{ text: string, kind?: 'key' | 'string' | 'literal' }[] | undefined}
  */
-export function layOut(text) {
+export function layOut(text, most) {
     try {
         if (typeof JSON.parse(text) !== 'object') return undefined;
     } catch {
@@ -51,7 +76,7 @@ export function layOut(text) {
     }
     let depth = 0;
     const newLine = () => `\n${'  '.repeat(Math.min(depth, INDENT_MAX))}`;
-    return (text.match(TOKEN) ?? []).map((token, i, tokens) => {
+    return (text.slice(0, most).match(TOKEN) ?? []).map((token, i, tokens) => {
         if (token === '{' || token === '[') {
             depth++;
             return { text: token + newLine() };
@@ -61,6 +86,6 @@ export function layOut(text) {
             return { text: newLine() + token };
         }
         if (token === ',' || token === ':') return { text: token + (token === ',' ? newLine() : ' ') };
-        return { text: token, kind: tokens[i + 1] === ':' ? 'key' : token[0] === '"' ? 'string' : 'literal' };
+        return { text: readable(token), kind: tokens[i + 1] === ':' ? 'key' : token[0] === '"' ? 'string' : 'literal' };
     });
 }

@@ -98,11 +98,14 @@ export function ago(time) {
 }
 
 /**
- * Returns the local time as "2030-01-31 08:00:00".
+ * Returns the local time as "2030-01-31 08:00:00 +01:00", or with "UTC".
  * @param {string} time
  */
 export function localTime(time) {
     const date = new Date(time);
     if (Number.isNaN(date.getTime())) return time;
-    return new Date(date.getTime() - date.getTimezoneOffset() * 60000).toISOString().slice(0, 19).replace('T', ' ');
+    const offset = -date.getTimezoneOffset() * 60000;
+    const zone =
+        offset === 0 ? 'UTC' : `${offset < 0 ? '-' : '+'}${new Date(Math.abs(offset)).toISOString().slice(11, 16)}`;
+    return `${new Date(date.getTime() + offset).toISOString().slice(0, 19).replace('T', ' ')} ${zone}`;
 }

@@ -19,12 +19,25 @@ export function here() {
 export const changed = (changes) => address(here().page, { ...here().params, ...changes });
 
 /**
+ * Changes parameters of the open view and its address, without drawing the view anew.
+ * @type {(params: Params, changes: Params) => void}
+ */
+export function setParams(params, changes) {
+    Object.assign(params, changes);
+    history.replaceState(history.state, '', changed(changes));
+}
+
+/**
  * Opens an address, also if it is the present one.
  * @param {string} target
  */
 export function go(target) {
-    if (target === location.hash) dispatchEvent(new HashChangeEvent('hashchange'));
-    else location.hash = target;
+    if (target === location.hash) {
+        history.replaceState(null, ''); // The view begins anew, and not at its remembered place.
+        dispatchEvent(new HashChangeEvent('hashchange'));
+    } else {
+        location.hash = target;
+    }
 }
 
 /** @type {(text: Child, page: string, params?: Params) => HTMLAnchorElement} */

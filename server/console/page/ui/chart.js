@@ -22,6 +22,16 @@ export function rateMeter() {
     };
 }
 
+/** Returns a function that takes the readings of several counters by their names, and returns their rates. */
+export function rateMeters() {
+    /** @type {Map<string, ReturnType<typeof rateMeter>>} */
+    let meters = new Map();
+    return (/** @type {[string, Int][]} */ readings) => {
+        meters = new Map(readings.map(([name]) => [name, meters.get(name) ?? rateMeter()]));
+        return new Map(readings.map(([name, reading]) => [name, meters.get(name)?.(reading)]));
+    };
+}
+
 /**
  * Returns a function that adds one value for each label, and returns the chart.
  * @param {string} title

@@ -8,8 +8,9 @@ import { button, commandBox, notice, toast } from './widgets.js';
  * @typedef {object} Plan
  * @property {string} command
  * @property {Child} [preview]
- * @property {{ name: string, warning: string }} [destroys] what is lost, and the name that the user must type
- * @property {(progress: (done: number) => void) => Promise<string>} run makes the change, and returns a report
+ * @property {{ name?: string, warning: string }} [destroys] what is lost, and any name that the user must type
+ * @property {(progress: (done: number) => void, closed?: AbortSignal) => Promise<string>} run makes the change, and
+ *     returns a report. A change of many steps ends when its dialog is closed.
  */
 
 /**
@@ -50,9 +51,9 @@ export const fields = (...list) => h('div', 'fields', list);
 
 /**
  * @param {Action} action
- * @param {{ onDone?: () => void, cancel?: HTMLElement }} [options]
+ * @param {{ onDone?: () => void, cancel?: HTMLElement, closed?: AbortSignal }} [options]
  */
-export function actionForm({ verb, body, plan }, { onDone, cancel } = {}) {
+export function actionForm({ verb, body, plan }, { onDone, cancel, closed } = {}) {
     const typed = input('confirmation'),
         prompt = h('span');
     const confirmation = h('label', 'field', prompt, typed);
@@ -78,9 +79,9 @@ export function actionForm({ verb, body, plan }, { onDone, cancel } = {}) {
         show(warning, next?.destroys && notice('error', next.destroys.warning));
         show(command, next && commandBox(next.command));
         show(prompt, 'Type ', h('code', '', next?.destroys?.name), ' to confirm');
-        confirmation.hidden = next?.destroys === undefined;
+        confirmation.hidden = next?.destroys?.name === undefined;
         submit.className = next?.destroys ? 'primary danger' : 'primary';
-        submit.disabled = running || (next?.destroys !== undefined && typed.value !== next.destroys.name);
+        submit.disabled = running || (next?.destroys?.name !== undefined && typed.value !== next.destroys.name);
         return submit.disabled ? undefined : next;
     };
 
@@ -90,7 +91,7 @@ export function actionForm({ verb, body, plan }, { onDone, cancel } = {}) {
         if (next === undefined) return;
         running = submit.disabled = true;
         try {
-            toast(await next.run((done) => Object.assign(progress, { hidden: false, value: done })));
+            toast(await next.run((done) => Object.assign(progress, { hidden: false, value: done }), closed));
             running = false;
             update(false);
             onDone?.();
@@ -98,6 +99,7 @@ export function actionForm({ verb, body, plan }, { onDone, cancel } = {}) {
             running = false;
             update(false);
             show(problem, explain(error));
+            if (closed?.aborted) toast(error instanceof Error ? error.message : `${error}`, 'warning');
         }
         progress.hidden = true;
         if (document.activeElement === document.body) submit.focus();
@@ -128,12 +130,31 @@ export function actionForm({ verb, body, plan }, { onDone, cancel } = {}) {
  * @param {Action} action
  */
 export function ask(title, action) {
+    const closing = new AbortController();
+    const kept = notice('note', 'Escape does not discard what you have typed. Press Cancel for that.');
+    let hasText = false;
     /** @type {HTMLDialogElement} */
     const dialog = h(
         'dialog',
-        { 'aria-labelledby': 'dialog-title', onclose: () => dialog.remove() },
+        {
+            'aria-labelledby': 'dialog-title',
+            onclose() {
+                closing.abort();
+                dialog.remove();
+            },
+            oninput: (/** @type {Event} */ event) => void (hasText ||= event.target instanceof HTMLTextAreaElement),
+            onkeydown(/** @type {KeyboardEvent} */ event) {
+                if (event.key !== 'Escape' || !hasText) return;
+                event.preventDefault();
+                dialog.querySelector('.footer')?.prepend(kept);
+            },
+        },
         h('h2', { id: 'dialog-title' }, title),
-        actionForm(action, { onDone: () => dialog.close(), cancel: button('Cancel', () => dialog.close()) }),
+        actionForm(action, {
+            onDone: () => dialog.close(),
+            cancel: button('Cancel', () => dialog.close()),
+            closed: closing.signal,
+        }),
     );
     document.body.append(dialog);
     dialog.showModal();

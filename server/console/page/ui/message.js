@@ -1,9 +1,11 @@
-// Shows messages: their headers, and their payloads as JSON, text or hex.
+// Shows messages: their headers, and their payloads decoded, as text or as hex.
+import { compressionOf, decodeAs, decodePayload, decompress, formatOf, FORMATS } from '../decode/payload.js';
 import { asText, decode, hexDump, toHex } from '../text/bytes.js';
-import { layOut } from '../text/json.js';
+import { layOut, readable } from '../text/json.js';
 import { localTime, size } from '../text/units.js';
-import { h, keep, show } from './dom.js';
-import { actions, button, copyButton, facts, save } from './widgets.js';
+import { h, isSelected, keep, show } from './dom.js';
+import { remembered } from './place.js';
+import { actions, button, copyButton, facts, notice, save } from './widgets.js';
 
 const SHOWN_MAX = 128 << 10;
 const HEX_MAX = 16 << 10;
@@ -11,75 +13,159 @@ const HEADERS_MAX = 200;
 const HEADERS_UNFOLDED = 6;
 const PREVIEW_MAX = 200;
 
+/** @typedef {import('../decode/payload.js').Payload} Payload */
+/** @typedef {{ format?: string, search?: string }} Viewing the format that the user has chosen, and the text to mark */
+
+/** @type {(text: string) => boolean} Logs have the escapes of a terminal's colours, which leave them text. */
+const isBinary = (text) => /[\0-\x08\x0e-\x1a\x1c-\x1f\ufffd]/.test(text);
+
+/** @type {(text: string, search?: string) => Child} */
+function marked(text, search) {
+    const at = search ? text.toLowerCase().indexOf(search.toLowerCase()) : -1,
+        end = at + (search?.length ?? 0);
+    return at < 0 ? text : [text.slice(0, at), h('mark', '', text.slice(at, end)), text.slice(end)];
+}
+
+/** @type {WeakMap<Bytes, HTMLElement>} the previews of compressed payloads, which are filled later */
+const previews = new WeakMap();
+
 /**
- * Returns the start of a payload, for one line of a list.
- * @param {Bytes} data
+ * Returns the start of a payload, or the part around the searched text, for one line of a list.
+ * @param {Payload} message
+ * @param {Viewing} [viewing]
  */
-export function preview(data) {
-    const start = decode(data.subarray(0, PREVIEW_MAX));
+export function preview(message, { format = formatOf(message), search } = {}) {
+    const { data } = message,
+        isPlain = !format && !search && compressionOf(message) === undefined;
     if (data.length === 0) return h('span', 'preview soft', 'empty');
-    // The cut may have split the last character.
-    const binary = /[\0-\x08\x0e-\x1f\ufffd]/.test(data.length > PREVIEW_MAX ? start.slice(0, -1) : start);
-    return binary
-        ? h('span', 'preview soft', toHex(data.subarray(0, 32), ' '))
-        : h('span', 'preview', start.replace(/\s+/g, ' '));
+    const element = previews.get(data) ?? h('span', 'preview');
+    /** @param {import('../decode/payload.js').Decoded} decoded */
+    const fill = ({ text, error }) => {
+        const all = /^\s*[[{"]/.test(text) ? readable(text.slice(0, SHOWN_MAX)) : text;
+        const at = search ? all.toLowerCase().indexOf(search.toLowerCase()) : 0,
+            from = at > 40 ? at - 20 : 0;
+        const part = all.slice(from, from + PREVIEW_MAX),
+            binary = error !== undefined || isBinary(part);
+        element.classList.toggle('soft', binary);
+        show(
+            element,
+            binary ? toHex(data.subarray(0, 32), ' ') : [from > 0 && '…', marked(part.replace(/\s+/g, ' '), search)],
+        );
+        return element;
+    };
+    if (previews.has(data)) return element;
+    const decoded = decodePayload(isPlain ? { data: data.subarray(0, 8 * PREVIEW_MAX) } : message, format || undefined);
+    if (!(decoded instanceof Promise)) return fill(decoded);
+    previews.set(data, keep(element));
+    decoded.then(fill);
+    return element;
+}
+
+/** @type {(text: string, search?: string) => Child[] | undefined} */
+const indented = (text, search) =>
+    layOut(text, SHOWN_MAX)?.map((token) =>
+        token.kind ? h('span', `json-${token.kind}`, marked(token.text, search)) : token.text,
+    );
+
+/**
+ * Returns what a payload looks like in one format, the text for the clipboard, and how much is shown.
+ * @type {(data: Bytes, format: string, search?: string) => { body: Child, text?: string, cut?: number, error?: Error }}
+ */
+function render(data, format, search) {
+    const { text, error } = decodeAs(data, format);
+    if (format === 'Hex' || error !== undefined)
+        return {
+            body: hexDump(data.subarray(0, HEX_MAX)),
+            text: asText(data),
+            cut: data.length > HEX_MAX ? HEX_MAX : undefined,
+            error,
+        };
+    return {
+        body: (format !== 'Text' && indented(text, search)) || marked(text.slice(0, SHOWN_MAX), search),
+        text: FORMATS.has(format) ? text : asText(data),
+        cut: text.length > SHOWN_MAX ? SHOWN_MAX : undefined,
+    };
 }
 
 /**
- * @param {Bytes} data
+ * @param {Payload} message
  * @param {string} fileName
- * @param {{ title?: string }} [options] With a title, the user does not choose the format.
+ * @param {Viewing & { title?: string }} [options] With a title, the user does not choose the format.
  */
-export function payload(data, fileName, { title } = {}) {
-    if (data.length === 0) return h('div', 'soft', 'The payload is empty.');
-    const text = asText(data),
-        tokens = text !== undefined && data.length <= SHOWN_MAX ? layOut(text) : undefined;
-    const formats = new Map([
-        ['JSON', () => tokens?.map((token) => (token.kind ? h('span', `json-${token.kind}`, token.text) : token.text))],
-        ['Text', () => [decode(data.subarray(0, SHOWN_MAX))]],
-        ['Hex', () => [hexDump(data.subarray(0, HEX_MAX))]],
-    ]);
-    if (tokens === undefined) formats.delete('JSON');
-    const box = keep(h('div', 'payload'));
-    /** @param {string} format */
-    const draw = (format) => {
-        const shown = format === 'Hex' ? HEX_MAX : SHOWN_MAX;
+export function payload(message, fileName, { title, format: chosen, search } = {}) {
+    const { data: stored } = message,
+        compression = compressionOf(message),
+        box = keep(h('div', 'payload'));
+    if (stored.length === 0) return h('div', 'soft', 'The payload is empty.');
+    /** @type {Bytes | undefined} */
+    let expanded;
+    /** @type {Child} */
+    let failure;
+
+    /** @type {(data: Bytes, wanted?: string) => void} */
+    const draw = (data, wanted) => {
+        const raw = decode(data),
+            isJson = layOut(raw, 0) !== undefined,
+            isPacked = compression !== undefined && data === stored;
+        const named = isPacked ? undefined : chosen || formatOf(message);
+        const names = [...(isJson ? ['JSON'] : []), ...(isJson && !named ? [] : FORMATS.keys()), 'Text', 'Hex'];
+        const format = wanted ?? named ?? (isJson ? 'JSON' : isBinary(raw) ? 'Hex' : 'Text');
+        const { body, text, cut, error } = render(data, format, search),
+            plain = expanded;
+        /** @type {(label: string, pressed: boolean, onclick: () => void) => HTMLElement} */
+        const option = (label, pressed, onclick) =>
+            h('button', { type: 'button', 'aria-pressed': `${pressed}`, onclick }, label);
         show(
             box,
             h(
                 'div',
                 'bar',
+                compression &&
+                    plain &&
+                    h(
+                        'span',
+                        'switch',
+                        option(compression, !isPacked, () => draw(isPacked ? plain : stored)),
+                    ),
                 title ??
                     h(
                         'span',
                         { class: 'switch', role: 'group', 'aria-label': 'Format' },
-                        [...formats.keys()].map((name) =>
-                            h(
-                                'button',
-                                { type: 'button', 'aria-pressed': `${name === format}`, onclick: () => draw(name) },
-                                name,
-                            ),
-                        ),
+                        names.map((name) => option(name, name === format, () => draw(data, name))),
                     ),
                 h(
                     'span',
                     'soft',
-                    data.length > shown ? `The first ${size(shown)} of ${size(data.length)}` : size(data.length),
+                    (cut && `The first ${size(cut)} of `) || '',
+                    size(data.length),
+                    data !== stored && `, stored as ${size(stored.length)}`,
                 ),
                 actions(
                     text !== undefined && copyButton(text),
-                    button('Download', () => save(data, fileName)),
+                    button('Download', () => save(stored, fileName)),
                 ),
             ),
-            keep(h('pre', { class: format === 'Hex' ? 'hex' : undefined, tabindex: 0 }, formats.get(format)?.())),
+            failure,
+            error && notice('warning', `This cannot be read as ${format}. ${error.message}`),
+            keep(h('pre', { class: format === 'Hex' || error ? 'hex' : undefined, tabindex: 0 }, body)),
         );
     };
-    draw(tokens ? 'JSON' : text === undefined ? 'Hex' : 'Text');
+    if (compression === undefined) draw(stored);
+    else {
+        decompress(stored, compression).then(
+            (plain) => draw((expanded = plain)),
+            (error) => {
+                failure = keep(notice('warning', `This cannot be read as ${compression}. ${error.message}`));
+                draw(stored);
+            },
+        );
+    }
     return box;
 }
 
-/** @param {Message} message */
-export function messageBody({ subject, reply, headers, data }) {
+/** @type {(message: Message, viewing?: Viewing) => Child} */
+export function messageBody(message, viewing) {
+    const { subject, reply, headers } = message;
     const list =
         (headers.length > 0 || reply !== undefined) &&
         h(
@@ -91,18 +177,18 @@ export function messageBody({ subject, reply, headers, data }) {
                 ['…', headers.length > HEADERS_MAX ? `${headers.length - HEADERS_MAX} more headers` : undefined],
             ]),
         );
-    const body = payload(data, subject);
+    const body = payload(message, subject, viewing);
     return headers.length > HEADERS_UNFOLDED
         ? [body, h('details', '', h('summary', '', `${headers.length} headers`), list)]
         : [list, body];
 }
 
-/** @type {(label: string, time: string, subject: Child, data: Bytes) => Child} */
-export const messageLine = (label, time, subject, data) => [
+/** @type {(label: string, time: string, subject: Child, message: Payload, viewing?: Viewing) => Child} */
+export const messageLine = (label, time, subject, message, viewing) => [
     h('span', 'seq soft', label),
     h('span', 'subject', subject),
-    preview(data),
-    h('span', 'n soft size', size(data.length)),
+    preview(message, viewing),
+    h('span', 'n soft size', size(message.data.length)),
     h('time', { class: 'n soft', title: time }, localTime(time)),
 ];
 
@@ -124,13 +210,16 @@ export function drawnOnce(draw) {
 }
 
 /**
- * A list of messages, each a line that opens. It keeps the element of each message, so an open one stays open.
+ * A list of messages, each a line that opens. It keeps the element of each message, so an open one stays open,
+ * also after Back.
  * @template {{ seq: bigint, time: string }} M
  */
 export class MessageList {
     element = keep(h('div', 'messages'));
     /** @type {Map<string, HTMLDetailsElement>} */
     #rows = new Map();
+    /** @type {Set<string>} */
+    #opened = remembered('opened', () => new Set());
     #line;
     #details;
 
@@ -143,9 +232,18 @@ export class MessageList {
         this.#details = details;
     }
 
-    /** Whether the user is reading one of the messages. A live view then holds still. */
+    /** Whether the user has opened or selected one of the messages. A live view then holds still. */
     get isOpen() {
-        return [...this.#rows.values()].some((row) => row.open);
+        return [...this.#rows.values()].some((row) => row.open) || isSelected(this.element);
+    }
+
+    /** Whether new messages would push away what the user is reading, or has reached with the keyboard. */
+    get isInUse() {
+        return (
+            this.isOpen ||
+            this.element.getBoundingClientRect().top < 0 ||
+            this.element.querySelector(':focus-visible') !== null
+        );
     }
 
     /** @param {M[]} messages */
@@ -159,10 +257,15 @@ export class MessageList {
 
     /** @param {M} message */
     #row(message) {
-        const row = h('details', {}, h('summary', '', this.#line(message)));
-        row.addEventListener('toggle', () => row.append(h('div', 'stack opened', this.#details(message))), {
-            once: true,
-        });
+        const id = identity(message),
+            row = h('details', { open: this.#opened.has(id) }, h('summary', '', this.#line(message)));
+        const update = () => {
+            if (row.open && row.children.length === 1) row.append(h('div', 'stack opened', this.#details(message)));
+            if (row.open) this.#opened.add(id);
+            else this.#opened.delete(id);
+        };
+        row.addEventListener('toggle', update);
+        update();
         return keep(row);
     }
 }

@@ -6,11 +6,12 @@ import { empty, notice } from './widgets.js';
 
 const POLL_MS = 2000;
 const PARTIAL_MS = 250;
-const changes = new EventTarget();
+/** @type {Set<(forced: boolean) => Promise<void>>} of the open view's panels */
+const updates = new Set();
 
-/** Makes all panels load their data now. */
-export function refresh() {
-    changes.dispatchEvent(new Event('change'));
+/** Makes all panels load their data now. Resolves when they have drawn it, or have shown their failure. */
+export async function refresh() {
+    await Promise.all([...updates].map((update) => update(true)));
 }
 
 /**
@@ -47,10 +48,10 @@ const isGone = (error) => hasCode(error, ERRORS.noStream, ERRORS.noConsumer);
  * @param {Context} context
  * @param {(forced: boolean) => Promise<T>} load `forced` is false for a routine poll
  * @param {(data: T) => Child} draw
- * @param {{ every?: number, failed?: (error: unknown) => Child, partial?: (data: T) => boolean }} [options]
- *     Data for which `partial` holds is loaded again soon.
+ * @param {{ every?: number, failed?: (error: unknown) => Child, title?: Child, partial?: (data: T) => boolean }} [options]
+ *     Data for which `partial` holds is loaded again soon. `title` heads a failure when there is no data to show.
  */
-export function panel({ signal }, load, draw, { every = POLL_MS, failed = explain, partial } = {}) {
+export function panel({ signal }, load, draw, { every = POLL_MS, failed = explain, title, partial } = {}) {
     const problem = h('div', 'stack');
     const content = h('div', 'stack', h('div', 'soft loading', 'Loading…'));
     const box = keep(h('div', { class: 'stack', 'aria-busy': 'true' }, problem, content));
@@ -76,6 +77,7 @@ export function panel({ signal }, load, draw, { every = POLL_MS, failed = explai
             if (box.ariaBusy === 'true' || isGone(error)) show(content);
             show(
                 problem,
+                !content.hasChildNodes() && title,
                 isGone(error) && error instanceof Error
                     ? empty(error.message, 'It was deleted, or belongs to another account.')
                     : failed(error),
@@ -85,8 +87,11 @@ export function panel({ signal }, load, draw, { every = POLL_MS, failed = explai
         box.ariaBusy = null;
         timer = setTimeout(update, pause, false);
     };
-    changes.addEventListener('change', () => update(true), { signal });
-    signal.addEventListener('abort', () => clearTimeout(timer));
+    if (!signal.aborted) updates.add(update);
+    signal.addEventListener('abort', () => {
+        updates.delete(update);
+        clearTimeout(timer);
+    });
     update(true);
     return box;
 }

@@ -4,7 +4,7 @@ import { parse, parseObject, stringify } from '../text/json.js';
 import { readDuration, readInteger, readSize, writeDuration, writeSize } from '../text/units.js';
 import { field, fields, input, select, textarea } from './dialog.js';
 import { h } from './dom.js';
-import { table } from './widgets.js';
+import { table } from './table.js';
 
 /**
  * How a value is written in a field and in a command's option. `none` is the value of an empty field.

@@ -1,6 +1,6 @@
 // The small parts from which views are made.
 import { ago, exact, localTime } from '../text/units.js';
-import { address, changed, go, here } from './address.js';
+import { changed, go, setParams } from './address.js';
 import { h, keep } from './dom.js';
 
 /** @typedef {'good' | 'warning' | 'error' | 'note'} Kind */
@@ -28,7 +28,12 @@ export const actions = (...buttons) => h('div', 'actions', buttons);
 export const head = (title, ...rest) => h('div', 'head', h('h2', '', title), rest);
 
 /** @type {(...children: Child[]) => HTMLElement} */
-export const card = (...children) => h('section', 'card stack', children);
+export function card(...children) {
+    const section = h('section', 'card stack', children),
+        title = section.querySelector(':scope > .head > h2');
+    if (title !== null) section.dataset.key = title.textContent;
+    return section;
+}
 
 /** @type {(parents: HTMLElement[], title: string, badges: Child, ...buttons: Child[]) => HTMLElement} */
 export const heading = (parents, title, badges, ...buttons) =>
@@ -62,7 +67,8 @@ export const tiles = (list) =>
         'tiles',
         list.map(
             ([label, value, kind]) =>
-                value !== undefined && h('div', 'card tile', h('span', '', label), h('div', kind || '', value)),
+                value !== undefined &&
+                h('div', { class: 'card tile', 'data-key': label }, h('span', '', label), h('div', kind || '', value)),
         ),
     );
 
@@ -74,66 +80,26 @@ export const facts = (list) =>
         list.map(([label, value]) => value !== undefined && [h('dt', '', label), h('dd', '', value)]),
     );
 
-/**
- * @template Row
- * @param {[title: string, cell: (row: Row) => Child, style?: 'n' | 'wide' | 'state' | 'do'][]} columns
- * @param {Row[]} rows
- */
-export function table(columns, rows) {
-    return h(
-        'div',
-        'rows',
-        h(
-            'table',
-            '',
-            h(
-                'thead',
-                '',
-                h(
-                    'tr',
-                    '',
-                    columns.map(([title, , style]) => h('th', { class: style, scope: 'col' }, title)),
-                ),
-            ),
-            h(
-                'tbody',
-                '',
-                rows.map((row) =>
-                    h(
-                        'tr',
-                        '',
-                        columns.map(([title, cell, style = '']) => {
-                            const value = cell(row);
-                            return h(
-                                'td',
-                                { class: value === undefined ? `${style} none soft` : style, 'data-title': title },
-                                value ?? '–',
-                            );
-                        }),
-                    ),
-                ),
-            ),
-        ),
-    );
-}
-
 /** @type {(params: Params) => number} */
 export const offsetOf = (params) => Math.max(0, parseInt(params.offset ?? '') || 0);
 
-/** @type {(offset: number, total: number) => Child} */
-export const pager = (offset, total) =>
-    (offset > 0 || total > PAGE) &&
+/** @type {(offset: number, total: number, size?: number) => Child} */
+export const pager = (offset, total, size = PAGE) =>
+    (offset > 0 || total > size) &&
     h(
         'div',
         'pager',
         h(
             'span',
             'soft',
-            `${exact(Math.min(total, offset + 1))}–${exact(Math.min(total, offset + PAGE))} of ${exact(total)}`,
+            `${exact(Math.min(total, offset + 1))}–${exact(Math.min(total, offset + size))} of ${exact(total)}`,
         ),
-        linkButton('Previous', offset > 0 && changed({ offset: `${Math.max(0, offset - PAGE) || ''}` })),
-        linkButton('Next', offset + PAGE < total && changed({ offset: `${offset + PAGE}` })),
+        linkButton('Previous', offset > 0 && changed({ offset: `${Math.max(0, offset - size) || ''}` })),
+        linkButton('Next', offset + size < total && changed({ offset: `${offset + size}` })),
     );
+
+/** @param {string} text Shows the parts between backticks as code, as the server's advice has them. */
+export const prose = (text) => text.split('`').map((part, i) => (i % 2 === 1 ? h('code', '', part) : part));
 
 /**
  * Returns a field that keeps its text in the parameter `search`, and calls `onChange` while the user types.
@@ -151,8 +117,7 @@ export function searchField(params, label, onChange) {
         value: params.search,
         autocomplete: 'off',
         oninput() {
-            Object.assign(params, { search: input.value, offset: undefined, from: undefined });
-            history.replaceState(null, '', address(here().page, params));
+            setParams(params, { search: input.value, offset: undefined, from: undefined });
             clearTimeout(timer);
             timer = setTimeout(onChange, 150);
         },
@@ -166,13 +131,27 @@ export const contains = (text, search = '') => text.toLowerCase().includes(searc
 /**
  * Returns a form whose fields are parameters of the view's address.
  * @param {Params} params
- * @param {[name: string, label: string, example: string][]} fields
+ * @param {[name: string, label: string, example: string | Record<string, string>][]} fields An object has the choices.
  * @param {string} verb
  * @param {Params} [reset] the other parameters that change when the form is sent
  */
 export function filterForm(params, fields, verb, reset) {
-    const inputs = fields.map(([key, , placeholder]) =>
-        h('input', { name: key, placeholder, value: params[key], autocomplete: 'off', spellcheck: 'false' }),
+    const inputs = fields.map(([key, , example]) =>
+        typeof example === 'string'
+            ? h('input', {
+                  name: key,
+                  placeholder: example,
+                  value: params[key],
+                  autocomplete: 'off',
+                  spellcheck: 'false',
+              })
+            : h(
+                  'select',
+                  { name: key },
+                  Object.entries(example).map(([value, text]) =>
+                      h('option', { value, selected: value === params[key] }, text),
+                  ),
+              ),
     );
     const onsubmit = (/** @type {Event} */ event) => {
         event.preventDefault();
@@ -182,8 +161,8 @@ export function filterForm(params, fields, verb, reset) {
         h(
             'form',
             { class: 'filters', onsubmit },
-            fields.map(([, label], i) => h('label', '', h('span', '', label), inputs[i])),
-            h('button', '', verb),
+            fields.map(([, label], i) => h('label', { 'data-name': inputs[i].name }, h('span', '', label), inputs[i])),
+            h('button', 'primary', verb),
         ),
     );
 }

@@ -1,8 +1,10 @@
 // Key-value buckets: their keys, a key's history, and live changes.
-import { forward, page } from '../nats/browse.js';
+import { page, walk } from '../nats/browse.js';
 import { ERRORS, hasCode, token } from '../nats/jetstream.js';
 import { header } from '../nats/protocol.js';
 import { asText, encode } from '../text/bytes.js';
+import { jsonError } from '../text/json.js';
+import { withLineEnds } from '../text/lines.js';
 import { fitsOperand } from '../text/shell.js';
 import { count, exact, size, writeDuration } from '../text/units.js';
 import { address, go, link } from '../ui/address.js';
@@ -10,7 +12,9 @@ import { ask, confirm, field, input, textarea } from '../ui/dialog.js';
 import { h } from '../ui/dom.js';
 import { drawnOnce, identity, messageBody, messageLine, MessageList, payload, preview } from '../ui/message.js';
 import { panel, refresh, whenChanged } from '../ui/panel.js';
+import { isRunning } from '../ui/search.js';
 import { KINDS } from '../ui/settings.js';
+import { timeKey } from '../ui/table.js';
 import {
     actions,
     badge,
@@ -25,7 +29,6 @@ import {
     notice,
     replicas,
     searchField,
-    table,
     tabs,
     tiles,
     when,
@@ -33,7 +36,7 @@ import {
 import { follower } from './messages.js';
 import { createBucket, deleteStream } from './stream_changes.js';
 import { placeColumns, streamList } from './streams.js';
-import { noMatch, valuesLoader, valuesPager } from './values.js';
+import { noMatch, valuesLoader, valuesPager, valuesProgress, valuesTable } from './values.js';
 
 const HISTORY_MAX = 64;
 const KEY = /^[\w/=-]+(\.[\w/=-]+)*$/;
@@ -57,14 +60,12 @@ const ttlOf = (m) => (m && !removal(m) ? header(m, 'Nats-TTL')?.replace(/^\d+$/,
 const prefixOf = ({ config: { name: own, mirror } }) =>
     `$KV.${(mirror?.name.startsWith('KV_') && !mirror.subject_transforms ? mirror.name : own).slice(3)}.`;
 
+/** @type {(context: Context, bucket: string, key?: string) => boolean} Without a key, it asks about any key. */
+const mayWrite = ({ nc, js }, bucket, key = '>') => nc.may(js.keySubject(`$KV.${bucket}.${key}`));
+
 /** @type {(m: StoredMessage) => Child} */
 const revisionLine = (m) =>
-    messageLine(
-        `${m.seq}`,
-        m.time,
-        [keyOf(m), ' ', [removal(m)].map((word) => word && badge(word, 'warning'))],
-        m.data,
-    );
+    messageLine(`${m.seq}`, m.time, [keyOf(m), ' ', [removal(m)].map((word) => word && badge(word, 'warning'))], m);
 
 /**
  * Opens the editor of a key, which stores the value only if the key is still at the revision that the user has seen.
@@ -77,8 +78,9 @@ function editKey({ js }, info, { key: given, revision, text = '', ttl }) {
         keyField = input('key', given, 'shop.currency'),
         value = textarea('value', text, 10),
         conflict = h('div', 'stack');
-    // A text field turns CR LF into LF, so a value with such line ends gets them back.
-    const lineEnd = text.includes('\r\n') && !/(?<!\r)\n/.test(text) ? '\r\n' : '\n';
+    const wasJson = /^\s*[[{]/.test(text) && jsonError(text) === undefined;
+    /** @type {string | undefined} the broken JSON of which the user has been warned */
+    let warnedOf;
     keyField.disabled = given !== undefined;
     ask(given === undefined ? `New key in ${bucket}` : `Edit ${given}`, {
         verb: 'Save',
@@ -89,12 +91,14 @@ function editKey({ js }, info, { key: given, revision, text = '', ttl }) {
         ],
         plan() {
             const key = keyField.value.trim(),
-                typed = value.value.replaceAll('\n', lineEnd),
+                typed = withLineEnds(text, value.value),
                 data = encode(typed),
                 subject = `$KV.${bucket}.${key}`;
             if (!KEY.test(key))
                 throw new Error('A key consists of letters, digits and - _ / =, with single dots between its parts.');
+            const broken = wasJson ? jsonError(typed) : undefined;
             return {
+                preview: broken && notice('warning', h('b', '', 'This is no longer valid JSON. '), broken),
                 command:
                     revision !== undefined
                         ? js.command('kv update', [bucket, key, typed, revision], { ttl })
@@ -102,6 +106,12 @@ function editKey({ js }, info, { key: given, revision, text = '', ttl }) {
                           ? js.command('kv create', [bucket, key, typed])
                           : js.command('kv create', [bucket, key], {}, data),
                 async run() {
+                    if (broken !== undefined && warnedOf !== typed) {
+                        warnedOf = typed;
+                        throw new Error(
+                            'Nothing was saved, because the JSON is broken. Save again to store it anyway.',
+                        );
+                    }
                     const last = revision === undefined ? await js.message(info, { last_by_subj: subject }) : undefined;
                     const expected = revision ?? (last && removal(last) ? last.seq : 0n);
                     /** @type {Fields} */
@@ -122,12 +132,13 @@ function editKey({ js }, info, { key: given, revision, text = '', ttl }) {
                                       'div',
                                       'stack',
                                       h('b', '', `The value of revision ${theirs.seq}`),
-                                      payload(theirs.data, key),
+                                      payload(theirs, key),
                                   )
                                 : notice('note', 'The key is deleted now.'),
                         );
                         throw new Error(
-                            'Another client has changed this key meanwhile, so nothing was saved. Save again to replace its value with yours.',
+                            'Another client has changed this key meanwhile, so nothing was saved. ' +
+                                'Save again to replace its value with yours.',
                         );
                     }
                 },
@@ -180,10 +191,10 @@ export const bucketsView = (context) =>
         columns: [
             ['Description', (s) => s.config.description && name(s.config.description), 'wide'],
             ...placeColumns(context),
-            ['Keys', (s) => count(s.state.num_subjects ?? 0), 'n'],
+            ['Keys', (s) => count(s.state.num_subjects ?? 0), 'n', (s) => s.state.num_subjects ?? 0],
             ['History', (s) => `${s.config.max_msgs_per_subject}`, 'n'],
-            ['Size', (s) => size(s.state.bytes), 'n'],
-            ['Last change', (s) => when(s.state.last_ts), 'n'],
+            ['Size', (s) => size(s.state.bytes), 'n', (s) => s.state.bytes],
+            ['Last change', (s) => when(s.state.last_ts), 'n', (s) => timeKey(s.state.last_ts)],
         ],
         create: () =>
             createBucket(context, {
@@ -229,27 +240,35 @@ function keysTab(context, bucket) {
     });
     return card(
         head('Keys', searchField(params, 'Text, or a pattern such as shop.*', refresh)),
-        panel(context, load, (found) => [
-            found.rows.length > 0
-                ? table(
-                      [
-                          ['Key', (m) => name(link(m.name, 'key', { bucket, key: m.name }), m.name)],
-                          ['Value', (m) => preview(m.data), 'wide'],
-                          ['Revision', (m) => `${m.seq}`, 'n'],
-                          ['Size', (m) => size(m.data.length), 'n'],
-                          ['Changed', (m) => when(m.time), 'n'],
-                      ],
-                      found.rows,
-                  )
-                : search() || !found.whole
-                  ? noMatch(found)
-                  : empty(
-                        'No keys yet',
-                        'Keys that your programs put into this bucket will appear here.',
-                        button('Create the first key', () => editKey(context, found.info, {}), 'primary'),
-                    ),
-            valuesPager(params, found),
-        ]),
+        panel(
+            context,
+            load,
+            (found) => [
+                valuesProgress(context, found),
+                found.rows.length > 0
+                    ? valuesTable(
+                          params,
+                          [
+                              ['Key', (m) => name(link(m.name, 'key', { bucket, key: m.name }), m.name)],
+                              ['Value', (m) => preview(m), 'wide'],
+                              ['Revision', (m) => `${m.seq}`, 'n'],
+                              ['Size', (m) => size(m.data.length), 'n', (m) => m.data.length],
+                              ['Changed', (m) => when(m.time), 'n', (m) => m.seq],
+                          ],
+                          found.rows,
+                      )
+                    : search() || !found.whole
+                      ? noMatch(found)
+                      : empty(
+                            'No keys yet',
+                            'Keys that your programs put into this bucket will appear here.',
+                            mayWrite(context, bucket) &&
+                                button('Create the first key', () => editKey(context, found.info, {}), 'primary'),
+                        ),
+                valuesPager(params, found),
+            ],
+            { partial: isRunning },
+        ),
     );
 }
 
@@ -275,20 +294,23 @@ export function bucketView(context) {
                         info.config.mirror && badge(`mirror of ${info.config.mirror.name}`, 'note'),
                         replicas(info.cluster),
                     ],
-                    !info.config.mirror && button('New key', () => editKey(context, info, {}), 'primary'),
+                    !info.config.mirror &&
+                        mayWrite(context, bucket) &&
+                        button('New key', () => editKey(context, info, {}), 'primary'),
                     linkButton('Settings', address('stream', { stream, tab: 'settings' })),
-                    button(
-                        'Delete',
-                        () =>
-                            deleteStream(context, {
-                                stream,
-                                name: bucket,
-                                noun: 'bucket',
-                                command: 'kv del',
-                                list: 'buckets',
-                            }),
-                        'danger',
-                    ),
+                    js.may(`STREAM.DELETE.${stream}`) &&
+                        button(
+                            'Delete',
+                            () =>
+                                deleteStream(context, {
+                                    stream,
+                                    name: bucket,
+                                    noun: 'bucket',
+                                    command: 'kv del',
+                                    list: 'buckets',
+                                }),
+                            'danger',
+                        ),
                 ),
                 tiles([
                     ['Keys, with deleted ones', exact(info.state.num_subjects ?? 0)],
@@ -298,6 +320,7 @@ export function bucketView(context) {
                     ['Last change', when(info.state.last_ts) ?? '–'],
                 ]),
             ],
+            { title: heading([link('Key-value', 'buckets')], bucket, undefined) },
         ),
         tabs('Parts of the bucket', [
             ['Keys', address('bucket', { bucket }), !watches],
@@ -320,7 +343,11 @@ export function keyView(context) {
         if (shown === undefined || identity(shown.last) !== identity(last)) {
             const earlier =
                 last && info.config.max_msgs_per_subject !== 1
-                    ? (await page(forward(js, info, subject, 1n, last.seq - 1n), HISTORY_MAX, signal)).messages
+                    ? (
+                          await page(walk(js, info, { filter: subject, high: last.seq - 1n }), signal, {
+                              size: HISTORY_MAX,
+                          })
+                      ).found
                     : [];
             shown = { info, last, history: last ? [last, ...earlier.reverse()] : [] };
         }
@@ -329,6 +356,7 @@ export function keyView(context) {
     /** @type {(label: string, m: StoredMessage, style?: 'primary') => Child} */
     const editButton = (label, m, style) =>
         !shown.info.config.mirror &&
+        mayWrite(context, bucket, key) &&
         asText(m.data) !== undefined &&
         button(
             label,
@@ -341,7 +369,7 @@ export function keyView(context) {
                 }),
             style,
         );
-    const value = drawnOnce((m) => payload(m.data, key));
+    const value = drawnOnce((m) => payload(m, key));
     const revisions = new MessageList(revisionLine, (m) => [
         messageBody(m),
         !removal(m) && actions(editButton('Restore this value', m)),
@@ -353,7 +381,8 @@ export function keyView(context) {
             key,
             last && badge(removal(last) ?? `revision ${last.seq}`, removal(last) ? 'warning' : 'note'),
             last &&
-                !info.config.mirror && [
+                !info.config.mirror &&
+                mayWrite(context, bucket, key) && [
                     editButton('Edit', last, 'primary'),
                     !removal(last) && button('Delete', () => removeKey(context, bucket, last, 'DEL'), 'danger'),
                     button('Purge', () => removeKey(context, bucket, last, 'PURGE'), 'danger'),

@@ -1,23 +1,80 @@
 // One consumer: its lag, the message that it is waiting for, and its blocked keys.
 import { token } from '../nats/jetstream.js';
-import { exact, localTime } from '../text/units.js';
+import { exact, localTime, plural } from '../text/units.js';
 import { address, link } from '../ui/address.js';
 import { chart, rateMeter } from '../ui/chart.js';
 import { h } from '../ui/dom.js';
 import { drawnOnce, messageBody } from '../ui/message.js';
 import { panel } from '../ui/panel.js';
 import { describe } from '../ui/settings.js';
-import { badge, button, card, head, heading, linkButton, notice, replicas, tiles, when } from '../ui/widgets.js';
-import { CONSUMER_SETTINGS, deleteConsumer, pauseConsumer, resetConsumer, resumeConsumer } from './consumer_changes.js';
-import { deadLetterSubject, filtersOf, stateOf } from './consumers.js';
+import {
+    actions,
+    badge,
+    button,
+    card,
+    head,
+    heading,
+    linkButton,
+    notice,
+    prose,
+    replicas,
+    tiles,
+    when,
+} from '../ui/widgets.js';
+import {
+    ackSubject,
+    CONSUMER_SETTINGS,
+    deleteConsumer,
+    editConsumer,
+    pauseConsumer,
+    resetConsumer,
+    resumeConsumer,
+    settle,
+} from './consumer_changes.js';
+import { deadLetterSubject, filtersOf, problemsOf, stateOf } from './consumers.js';
 import { blockedKeys } from './dead_letter_changes.js';
 import { configCard } from './stream.js';
 
 const FILTERS_MAX = 32;
 
+/** @type {(context: Context, c: ConsumerInfo, message: StoredMessage) => Child} offers to free the worker of a message */
+function remedies(context, c, message) {
+    const { midge_stuck: stuck } = c,
+        mayAck = context.js.isLocal && context.nc.may(ackSubject(c, message.seq));
+    const hasLetters = deadLetterSubject(c) !== undefined;
+    return h(
+        'div',
+        'toolbar',
+        h(
+            'span',
+            '',
+            stuck
+                ? [
+                      h('b', '', `Delivered ${plural(stuck.deliveries, 'time')}`),
+                      ' without an ack. It has been redelivered since ',
+                      localTime(stuck.since),
+                      ' (',
+                      when(stuck.since),
+                      ').',
+                  ]
+                : 'A worker has not acknowledged it yet.',
+        ),
+        mayAck &&
+            actions(
+                button(
+                    'Skip this message',
+                    () => settle(context, c, message, false),
+                    stuck && !hasLetters ? 'primary' : undefined,
+                ),
+                hasLetters &&
+                    button('Send to dead letters', () => settle(context, c, message, true), stuck && 'primary'),
+            ),
+    );
+}
+
 /**
- * Shows the first message after the ack floor, or the next to be delivered if all delivered ones are acknowledged. A job that a
- * work queue still has although no delivery is open has been given up.
+ * Shows the stuck message that the server names, or else the first after the ack floor, or the next to be delivered if
+ * all delivered ones are acknowledged. A job that a work queue still has although no delivery is open has been given up.
  * @type {(context: Context, stream: string, consumer: string) => Child}
  */
 function oldestMessage(context, stream, consumer) {
@@ -33,8 +90,17 @@ function oldestMessage(context, stream, consumer) {
                 .at(0);
         const floor = BigInt(c.ack_floor.stream_seq),
             delivered = BigInt(c.delivered.stream_seq);
-        if (c.num_ack_pending > 0)
-            return { title: 'Oldest unacknowledged message', message: await firstFrom(floor + 1n) };
+        if (c.num_ack_pending > 0) {
+            const message = await (c.midge_stuck
+                ? js.message(info, { seq: BigInt(c.midge_stuck.stream_seq) })
+                : firstFrom(floor + 1n));
+            // A held message keeps the floor down too, and only a redrive or a release ends that.
+            return {
+                title: 'Oldest unacknowledged message',
+                message,
+                awaits: c.midge_stuck || !c.midge_dead_letter?.held ? c : undefined,
+            };
+        }
         const mayHaveGivenUp = c.config.max_deliver > 0 && deadLetterSubject(c) === undefined;
         const left = !mayHaveGivenUp
             ? undefined
@@ -47,7 +113,7 @@ function oldestMessage(context, stream, consumer) {
             return { title: 'Oldest message that it has given up', message: left };
         return { title: 'Next message', message: c.num_pending > 0 ? await firstFrom(delivered + 1n) : undefined };
     };
-    return panel(context, load, ({ title, message: m }) => {
+    return panel(context, load, ({ title, message: m, awaits }) => {
         if (m === undefined) return undefined;
         return card(
             head(
@@ -62,6 +128,7 @@ function oldestMessage(context, stream, consumer) {
                     when(m.time),
                 ),
             ),
+            awaits && remedies(context, awaits, m),
             body(m),
         );
     });
@@ -76,27 +143,43 @@ export function consumerView(context) {
         deliveries = chart('Deliveries', ['per second']),
         meter = rateMeter(),
         settings = configCard();
+    const may = (/** @type {string} */ verb) => js.may(`CONSUMER.${verb}.${stream}.${consumer}`);
+    const parents = () => [link('Streams', 'streams'), link(stream, 'stream', { stream, tab: 'consumers' })];
     const oldest = oldestMessage(context, stream, consumer);
     return panel(
         context,
         () => js.consumerInfo(stream, consumer),
         (c) => [
             heading(
-                [link('Streams', 'streams'), link(stream, 'stream', { stream, tab: 'consumers' })],
+                parents(),
                 consumer,
                 [badge(...stateOf(c)), replicas(c.cluster)],
                 deadLetterSubject(c) && linkButton('Dead letters', address('dead-letters', { stream, consumer })),
-                c.paused
-                    ? button('Resume', () => resumeConsumer(context, c), 'primary')
-                    : button('Pause', () => pauseConsumer(context, c)),
-                button('Reset', () => resetConsumer(context, c), 'danger'),
-                button('Delete', () => deleteConsumer(context, c), 'danger'),
+                (may('CREATE') || js.may(`CONSUMER.CREATE.${stream}.${consumer}.>`)) &&
+                    button('Edit', () => editConsumer(context, c)),
+                may('PAUSE') &&
+                    (c.paused
+                        ? button('Resume', () => resumeConsumer(context, c), 'primary')
+                        : button('Pause', () => pauseConsumer(context, c))),
+                may('RESET') && button('Reset', () => resetConsumer(context, c), 'danger'),
+                may('DELETE') && button('Delete', () => deleteConsumer(context, c), 'danger'),
             ),
             h(
                 'div',
                 'stack',
                 c.paused === true && notice('note', `Nothing is delivered until ${localTime(c.config.pause_until)}.`),
-                [c.midge_problem, c.midge_dead_letter?.error].map((text) => text && notice('error', text)),
+                problemsOf(c).map((p) =>
+                    notice(
+                        p.severity,
+                        h('b', '', `This consumer ${p.text}`),
+                        p.detail && `: ${p.detail}`,
+                        '. ',
+                        prose(p.advice),
+                        ' ',
+                        h('code', { title: 'The name of this problem in the log and in midge health' }, p.name),
+                    ),
+                ),
+                !c.midge_problems && c.midge_dead_letter?.error && notice('warning', c.midge_dead_letter.error),
                 c.midge_warnings?.map((text) => notice('warning', text)),
             ),
             tiles([
@@ -107,14 +190,15 @@ export function consumerView(context) {
                 ['Acknowledged up to', `${c.ack_floor.stream_seq}`],
                 ['Last delivery', when(c.delivered.last_active) ?? '–'],
             ]),
+            oldest,
             h('div', 'columns', lag(c.num_pending, c.num_ack_pending), deliveries(meter(c.delivered.consumer_seq))),
             h(
                 'div',
                 'stack',
                 c.midge_blocked_keys && card(head('Blocked keys, up to the ten oldest'), blockedKeys(context, [c])),
             ),
-            oldest,
             settings(c.config, describe(CONSUMER_SETTINGS, c.config)),
         ],
+        { title: heading(parents(), consumer, undefined) },
     );
 }

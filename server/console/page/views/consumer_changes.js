@@ -1,11 +1,14 @@
-// The dialogs that create, pause, reset and delete a consumer.
+// The dialogs that create, edit, pause, reset and delete a consumer, and free it of a message.
 import { ApiError, token } from '../nats/jetstream.js';
-import { withSafeguards } from '../nats/risks.js';
+import { consumerRisks, HEADLINES, withSafeguards } from '../nats/risks.js';
+import { encode } from '../text/bytes.js';
+import { stringify } from '../text/json.js';
 import { localTime, readDuration, readInteger, writeDuration } from '../text/units.js';
 import { address, go } from '../ui/address.js';
 import { ask, confirm, field, input } from '../ui/dialog.js';
 import { h } from '../ui/dom.js';
-import { choice, KINDS, settingsEditor } from '../ui/settings.js';
+import { choice, differences, KINDS, settingsEditor } from '../ui/settings.js';
+import { deadLetterSubject } from './consumers.js';
 
 /** @type {import('../ui/settings.js').Setting[]} */
 export const CONSUMER_SETTINGS = [
@@ -20,6 +23,7 @@ export const CONSUMER_SETTINGS = [
             last: 'The last message',
             last_per_subject: 'The last of each subject',
         }),
+        fixed: true,
     },
     {
         label: 'Ack wait',
@@ -37,6 +41,15 @@ export const CONSUMER_SETTINGS = [
         example: 'unlimited',
         hint: 'Then a message is given up',
     },
+    {
+        label: 'Maximum unacknowledged',
+        key: 'max_ack_pending',
+        option: 'max-pending',
+        kind: { ...KINDS.count, none: undefined },
+        example: '1000',
+        hint: 'Then it waits for an ack',
+    },
+    { label: 'Description', key: 'description', option: 'description', kind: KINDS.text },
     {
         label: 'Dead-letter subject',
         key: 'midge.dead_letter',
@@ -63,6 +76,28 @@ export const CONSUMER_SETTINGS = [
 
 /** @typedef {(context: Context, consumer: ConsumerInfo) => void} Change */
 
+/** @param {Config} config The form has one field for all filters, with commas between them. */
+const withOneFilter = ({ filter_subjects: filters, ...rest }) =>
+    filters ? { ...rest, filter_subject: filters.join(',') } : rest;
+
+/** @type {(config: Config) => Config} */
+const withFilters = ({ filter_subject: filter, ...rest }) =>
+    `${filter}`.includes(',')
+        ? { ...rest, filter_subjects: `${filter}`.split(',').map((one) => one.trim()) }
+        : { ...rest, filter_subject: filter };
+
+/** @type {(js: Context['js'], stream: string, before: Config, config: Config, action: 'create' | 'update') => Promise<unknown>} */
+function put(js, stream, before, config, action) {
+    // Permissions can restrict a user to consumers with certain filters, which the subject therefore names.
+    const endpoint = `CONSUMER.CREATE.${stream}.${config.name}${config.filter_subject ? `.${config.filter_subject}` : ''}`;
+    const send = (/** @type {boolean} */ expires) =>
+        js.call(endpoint, { stream_name: stream, config: withSafeguards(before, config, expires), action });
+    return send(!stream.startsWith('KV_')).catch((error) => {
+        if (!(error instanceof ApiError && error.message.includes('expire_after'))) throw error;
+        return send(false); // A meta leader of release 0.4.0 refuses "auto".
+    });
+}
+
 /** @type {(context: Context, stream: string) => void} */
 export function createConsumer({ js }, stream) {
     const name = input('name', '', 'workers');
@@ -77,33 +112,113 @@ export function createConsumer({ js }, stream) {
         plan() {
             const consumer = token(name.value.trim()),
                 { config, options, input: json } = editor.read({ name: consumer, durable_name: consumer });
-            if (config.filter_subject?.includes(',')) {
-                config.filter_subjects = config.filter_subject
-                    .split(',')
-                    .map((/** @type {string} */ filter) => filter.trim());
-                delete config.filter_subject;
-            }
             return {
                 command: js.command('consumer add', [stream, consumer], options, json),
                 async run() {
-                    // Permissions can restrict a user to consumers with certain filters, which the subject therefore names.
-                    const filter = config.filter_subject ? `.${config.filter_subject}` : '';
-                    const create = (/** @type {boolean} */ expires) =>
-                        js.call(`CONSUMER.CREATE.${stream}.${consumer}${filter}`, {
-                            stream_name: stream,
-                            config: withSafeguards({}, config, expires),
-                            action: 'create',
-                        });
-                    await create(!stream.startsWith('KV_')).catch((error) => {
-                        if (!(error instanceof ApiError && error.message.includes('expire_after'))) throw error;
-                        return create(false); // A meta leader of release 0.4.0 refuses "auto".
-                    });
+                    await put(js, stream, {}, withFilters(config), 'create');
                     go(address('consumer', { stream, consumer }));
                     return `Consumer ${consumer} was created`;
                 },
             };
         },
     });
+}
+
+/** @type {(context: Context, consumer: ConsumerInfo) => Promise<void>} */
+export async function editConsumer({ js }, info) {
+    const { stream_name: stream, name, config: before } = info;
+    // A user who may not read the stream's settings is asked as if it had interest retention.
+    const retention = await js.streamInfo(stream).then(
+        ({ config }) => config.retention,
+        () => 'interest',
+    );
+    const shown = withOneFilter(before),
+        editor = settingsEditor(CONSUMER_SETTINGS, shown, { existing: true });
+    ask(`Edit ${name}`, {
+        verb: 'Save',
+        body: editor.element,
+        plan() {
+            const { config: edited, changes, options, input: json } = editor.read({ name });
+            if (changes.every(({ key }) => key === 'name')) throw new Error('Nothing has changed.');
+            if (edited.backoff?.length > 0 && 'wait' in options)
+                throw new Error('Its backoff replaces the ack wait. Change that under "All settings as JSON".');
+            const { filter_subjects: filters } = before,
+                { filter_subject: filter, ...rest } = edited;
+            // A subject may itself have a comma, so filters that were not edited are passed on as they were.
+            const config =
+                filter === shown.filter_subject
+                    ? {
+                          ...rest,
+                          filter_subject: before.filter_subject,
+                          filter_subjects: rest.filter_subjects ?? filters,
+                      }
+                    : withFilters(edited);
+            const risks = consumerRisks(info, config, retention),
+                warning = `${HEADLINES.removes} ${risks.map(({ text }) => text).join(' ')}`;
+            return {
+                preview: editor.preview(differences(shown, withSafeguards(shown, edited, !stream.startsWith('KV_')))),
+                destroys: risks.length > 0 ? { name, warning } : undefined,
+                command: js.command(
+                    'consumer edit',
+                    [stream, name],
+                    { ...options, force: risks.length > 0 },
+                    json && encode(stringify(config)),
+                ),
+                async run() {
+                    if (differences(before, (await js.consumerInfo(stream, name)).config).length > 0)
+                        throw new Error(
+                            'Another client has changed this consumer meanwhile. Cancel, and edit it again.',
+                        );
+                    await put(js, stream, before, config, 'update');
+                    return `Consumer ${name} was updated`;
+                },
+            };
+        },
+    });
+}
+
+/** @type {(consumer: ConsumerInfo, seq: bigint) => string} A count of 0 deliveries means the present delivery. */
+export const ackSubject = ({ stream_name: stream, name }, seq) => `$JS.ACK.${stream}.${name}.0.${seq}.0.0.0`;
+
+/**
+ * Replies to a delivery in the worker's place: an ack skips the message, and a termination makes it a dead letter.
+ * @type {(context: Context, consumer: ConsumerInfo, message: StoredMessage, terminates: boolean) => void}
+ */
+export function settle({ nc, js }, c, { seq, time, subject }, terminates) {
+    const to = ackSubject(c, seq),
+        body = terminates ? '+TERM given up in the console' : '+ACK';
+    const warning =
+        `${c.name} counts message ${seq} on ${subject} as done, although no worker has finished it, and goes on with the next. ` +
+        'A work queue or an interest stream may then remove it for good.';
+    confirm(
+        terminates ? `Send message ${seq} to the dead letters` : `Skip message ${seq}`,
+        terminates ? 'Send' : 'Skip',
+        {
+            preview: terminates
+                ? h(
+                      'p',
+                      '',
+                      `${c.name} gives the message up, and goes on. You can redrive it from the dead letters later.`,
+                      c.config.metadata?.['midge.stop_key'] === 'true' && ' Its key stays stopped until then.',
+                  )
+                : deadLetterSubject(c) === undefined &&
+                  h('p', '', 'To keep a copy instead, cancel, and give the consumer a dead-letter subject under Edit.'),
+            destroys: terminates ? undefined : { warning },
+            command: js.command('request', [to, body]),
+            async run() {
+                const [info, now] = await Promise.all([
+                    js.streamInfo(c.stream_name),
+                    js.consumerInfo(c.stream_name, c.name),
+                ]);
+                if (now.ack_floor.stream_seq >= seq || (await js.message(info, { seq }))?.time !== time)
+                    throw new Error('The consumer no longer waits for this message, so nothing was changed.');
+                if (terminates && deadLetterSubject(now) === undefined)
+                    throw new Error('The consumer has no dead-letter subject any more.');
+                await nc.request(to, encode(body));
+                return terminates ? `Message ${seq} goes to the dead letters` : `Message ${seq} was skipped`;
+            },
+        },
+    );
 }
 
 /** @type {Change} */

@@ -4,6 +4,7 @@ import { count, exact, plural } from '../text/units.js';
 import { address, link } from '../ui/address.js';
 import { h } from '../ui/dom.js';
 import { explain, panel, refresh } from '../ui/panel.js';
+import { table, timeKey } from '../ui/table.js';
 import {
     badge,
     card,
@@ -16,24 +17,50 @@ import {
     PAGE,
     pager,
     searchField,
-    table,
     when,
 } from '../ui/widgets.js';
 
+/** The dashboard's words for the server's problems of a consumer, the gravest first (server/monitor/dashboard.html). */
+const LABELS = new Map([
+    ['dead_letters_failing', 'dead letters failing'],
+    ['key_stopped', 'key stopped'],
+    ['look_ahead_full', 'keys blocked'],
+    ['consumer_stalled', 'stalled'],
+    ['message_stuck', 'message stuck'],
+    ['messages_exhausted', 'gave up messages'],
+    ['consumer_unread', 'no reader'],
+]);
+
+/** @param {ConsumerInfo} c Returns the server's judgement, the gravest problem first. The page adds none of its own. */
+export function problemsOf(c) {
+    const names = [...LABELS.keys()];
+    return (c.midge_problems ?? [])
+        .map((p) => ({ ...p, label: LABELS.get(p.name) ?? p.name.replaceAll('_', ' ') }))
+        .sort((a, b) => names.indexOf(a.name) - names.indexOf(b.name));
+}
+
 /** @type {(c: ConsumerInfo) => [text: string, kind: import('../ui/widgets.js').Kind]} */
 export function stateOf(c) {
-    if (c.midge_problem || c.midge_dead_letter?.error)
-        return [c.midge_problem ? 'problem' : 'dead letters failing', 'error'];
+    const [problem] = problemsOf(c);
+    if (c.cluster?.name && !c.cluster.leader) return ['no leader', 'error'];
+    if (problem !== undefined) return [problem.label, problem.severity];
+
     if (c.paused) return ['paused', 'note'];
-    if (c.midge_dead_letter?.held)
-        return [c.config.metadata?.['midge.stop_key'] === 'true' ? 'keys stopped' : 'holds messages', 'warning'];
-    if (c.midge_ordering?.look_ahead_full) return ['keys blocked', 'warning'];
-    if (c.config.max_ack_pending > 0 && c.num_ack_pending >= c.config.max_ack_pending && c.num_pending > 0)
-        return ['at its ack limit', 'warning'];
+    if (c.midge_stuck) return ['redelivering', 'note'];
+    if (c.midge_dead_letter?.held) return ['holds messages', 'note'];
     if (c.num_redelivered > c.num_ack_pending && deadLetterSubject(c) === undefined)
-        return ['gave up messages', 'warning'];
+        return ['gave up messages', 'note'];
     return c.num_pending + c.num_ack_pending > 0 ? ['has work', 'note'] : ['up to date', 'good'];
 }
+
+/** @type {(c: ConsumerInfo) => number} The gravest state has the lowest number. */
+export const calmOf = (c) => ({ error: 0, warning: 1, note: 2, good: 3 })[stateOf(c)[1]];
+
+/** @type {(c: ConsumerInfo) => string} */
+export const idOf = (c) => `${c.stream_name} ${c.name}`;
+
+/** @type {(c: ConsumerInfo) => string} the subjects of its dead letters */
+export const deadLetterFilter = (c) => (deadLetterSubject(c) ?? '').replace(/\{\{key\}\}$/, '>');
 
 /** @type {(c: ConsumerInfo) => string | undefined} */
 export const deadLetterSubject = (c) => c.config.metadata?.['midge.dead_letter'];
@@ -45,29 +72,30 @@ export const filtersOf = ({ config }) =>
 /** @type {(c: ConsumerInfo) => HTMLElement} */
 export const consumerLink = (c) => name(link(c.name, 'consumer', { stream: c.stream_name, consumer: c.name }), c.name);
 
-/** @param {ConsumerInfo[]} consumers */
-export const consumerTable = (consumers) =>
+/** @type {(params: Params, consumers: ConsumerInfo[], skip: number, order?: string) => Child} shows one page */
+export const consumerTable = (params, consumers, skip, order) =>
     table(
         [
             ['Consumer', consumerLink],
-            ['State', (c) => badge(...stateOf(c)), 'state'],
+            ['State', (c) => badge(...stateOf(c)), 'state', calmOf],
             ['Stream', (c) => name(link(c.stream_name, 'stream', { stream: c.stream_name }), c.stream_name)],
             [
                 'Filter',
                 (c) => (filtersOf(c).length > 0 ? name(h('code', 'plain', filtersOf(c).join(', '))) : undefined),
             ],
-            ['Pending', (c) => count(c.num_pending), 'n'],
-            ['Without ack', (c) => count(c.num_ack_pending), 'n'],
-            ['Redelivered', (c) => count(c.num_redelivered), 'n'],
+            ['Pending', (c) => count(c.num_pending), 'n', (c) => c.num_pending],
+            ['Without ack', (c) => count(c.num_ack_pending), 'n', (c) => c.num_ack_pending],
+            ['Redelivered', (c) => count(c.num_redelivered), 'n', (c) => c.num_redelivered],
             [
                 'Dead letters',
                 (c) =>
                     deadLetterSubject(c) && link('Show', 'dead-letters', { stream: c.stream_name, consumer: c.name }),
                 'n',
             ],
-            ['Last delivery', (c) => when(c.delivered.last_active), 'n'],
+            ['Last delivery', (c) => when(c.delivered.last_active), 'n', (c) => timeKey(c.delivered.last_active)],
         ],
         consumers,
+        { params, order, id: idOf, cut: (all) => all.slice(skip, skip + PAGE) },
     );
 
 /** @type {(found: import('../nats/survey.js').Findings) => Child} says what a survey lacks */
@@ -83,9 +111,6 @@ export const surveyGaps = ({ streams, total, done, denied }) => [
         ),
 ];
 
-/** @type {(c: ConsumerInfo) => number} */
-const urgency = (c) => ({ error: 2, warning: 1, note: 0, good: 0 })[stateOf(c)[1]];
-
 /** @type {View} */
 export function consumersView(context) {
     const { params } = context;
@@ -96,9 +121,7 @@ export function consumersView(context) {
                 context,
                 consumerSurvey(context),
                 (found) => {
-                    const rows = found.consumers
-                        .filter((c) => contains(`${c.stream_name} ${c.name}`, params.search))
-                        .sort((a, b) => urgency(b) - urgency(a));
+                    const rows = found.consumers.filter((c) => contains(`${c.stream_name} ${c.name}`, params.search));
                     const none = params.search
                         ? empty('Nothing matches', `No consumer or stream has "${params.search}" in its name.`)
                         : empty(
@@ -108,9 +131,7 @@ export function consumersView(context) {
                           );
                     return [
                         surveyGaps(found),
-                        rows.length > 0
-                            ? consumerTable(rows.slice(offsetOf(params), offsetOf(params) + PAGE))
-                            : found.done && none,
+                        rows.length > 0 ? consumerTable(params, rows, offsetOf(params), 'State') : found.done && none,
                         pager(offsetOf(params), rows.length),
                     ];
                 },

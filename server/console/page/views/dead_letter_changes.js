@@ -1,16 +1,19 @@
 // Reads a dead letter's headers, and has the dialogs that redrive and discard dead letters and release keys.
 import { NoRespondersError } from '../nats/connection.js';
-import { token } from '../nats/jetstream.js';
+import { ERRORS, hasCode, mapSome, token } from '../nats/jetstream.js';
 import { header } from '../nats/protocol.js';
 import { stringify } from '../text/json.js';
-import { plural } from '../text/units.js';
+import { exact, plural } from '../text/units.js';
 import { link } from '../ui/address.js';
 import { confirm } from '../ui/dialog.js';
 import { h } from '../ui/dom.js';
-import { actions, badge, button, name, notice, table } from '../ui/widgets.js';
-import { consumerLink } from './consumers.js';
+import { table } from '../ui/table.js';
+import { actions, badge, button, facts, name, notice } from '../ui/widgets.js';
+import { consumerLink, idOf } from './consumers.js';
 
 const REDRIVE_TIMEOUT_MS = 15000;
+const COMMANDS_MAX = 20;
+const REASONS_MAX = 5;
 
 /**
  * @typedef {object} DeadLetter
@@ -65,51 +68,149 @@ export function failure({ stream, consumer, subject, reason, detail, deliveries 
     );
 }
 
+/** @typedef {{ redriven: number, skipped: number, left: number, reason: string }} Tally */
+
+/** @type {() => Tally} */
+const newTally = () => ({ redriven: 0, skipped: 0, left: 0, reason: '' });
+
 /**
- * Repeats a redrive until the server has no more to do, and returns the report.
- * @type {(context: Context, endpoint: string, request: object) => Promise<string>}
+ * Repeats a redrive until the server has no more to do, and adds its results to the tally.
+ * @type {(context: Context, endpoint: string, request: object, tally: Tally) => Promise<Tally>}
  */
-async function redrive({ js }, endpoint, request) {
-    let redriven = 0,
-        left = 0,
-        reason = '';
+async function redrive({ js }, endpoint, request, tally) {
     for (let range = {}, more = true; more;) {
         const reply = await js.call(endpoint, { ...request, ...range }, REDRIVE_TIMEOUT_MS).catch((error) => {
             throw error instanceof NoRespondersError
                 ? new Error(
                       'The consumer does not take the redrive. It is gone, or you may not ' +
-                          `publish to ${js.subject(endpoint.replace('REDRIVE', 'MSG.NEXT'))}, or get and delete the messages of the dead-letter stream.`,
+                          `publish to ${js.subject(endpoint.replace('REDRIVE', 'MSG.NEXT'))}, ` +
+                          'or get and delete the messages of the dead-letter stream.',
                   )
                 : error;
         });
-        redriven += reply.redriven ?? 0;
-        left += reply.left ?? 0;
-        reason = reply.left_reason ?? reason;
+        tally.redriven += reply.redriven ?? 0;
+        tally.skipped += reply.skipped ?? 0;
+        tally.left += reply.left ?? 0;
+        tally.reason = reply.left_reason ?? tally.reason;
         more = reply.more === true;
         range = { start_seq: reply.next_seq, end_seq: reply.end_seq };
     }
-    if (left > 0)
-        throw new Error(`${plural(left, 'dead letter')} cannot be redriven: ${reason}. Redriven: ${redriven}.`);
-    if (redriven === 0) throw new Error('There was nothing to redrive.');
-    return `Redrove ${plural(redriven, 'dead letter')}`;
+    return tally;
 }
 
-/** @type {(context: Context, letter: DeadLetter) => void} */
-export function redriveOne(context, { storedIn, seq, stream, consumer, subject }) {
-    const request = { stream: storedIn, start_seq: seq, end_seq: seq },
-        endpoint = `CONSUMER.REDRIVE.${token(stream)}.${token(consumer)}`;
-    confirm('Redrive this dead letter', 'Redrive', {
-        preview: h(
-            'p',
-            '',
-            'The consumer ',
-            h('b', '', consumer),
-            ' delivers the message on ',
-            h('code', 'plain', subject),
-            ` again. No other consumer gets it. The dead letter leaves ${storedIn}, at the latest when a worker has acknowledged it.`,
+/** @param {Tally} tally */
+function report({ redriven, skipped, left, reason }) {
+    if (left > 0)
+        throw new Error(`${plural(left, 'dead letter')} cannot be redriven: ${reason}. Redriven: ${redriven}.`);
+    if (redriven + skipped === 0) throw new Error('There was nothing to redrive.');
+    return `Redrove ${plural(redriven, 'dead letter')}${skipped > 0 ? `, and deleted ${exact(skipped)} that a worker had finished after all` : ''}`;
+}
+
+/** @type {(letter: DeadLetter) => string} */
+const redriveEndpoint = ({ stream, consumer }) => `CONSUMER.REDRIVE.${token(stream)}.${token(consumer)}`;
+
+/** @type {(context: Context, letter: { stream: string, consumer: string }) => boolean} */
+export const mayRedrive = ({ js }, { stream, consumer }) => js.may(`CONSUMER.REDRIVE.${stream}.${consumer}`);
+
+/** @type {(context: Context, letter: DeadLetter) => boolean} */
+export const mayDiscard = ({ js }, { storedIn }) => js.may(`STREAM.MSG.DELETE.${storedIn}`);
+
+/** @type {(letters: DeadLetter[]) => string} */
+const these = ({ length }) => (length === 1 ? 'this dead letter' : plural(length, 'dead letter'));
+
+/** @type {<T>(steps: T[], command: (step: T) => string) => string} */
+const commandLines = (steps, command) =>
+    [
+        ...steps.slice(0, COMMANDS_MAX).map(command),
+        ...(steps.length > COMMANDS_MAX ? [`# and ${exact(steps.length - COMMANDS_MAX)} more like these`] : []),
+    ].join('\n');
+
+/** @param {DeadLetter[]} letters Lists what the question is about. */
+function byReason(letters) {
+    const groups = [
+        ...Map.groupBy(
+            letters,
+            (l) => `${l.stream} / ${l.consumer}: ${[reasonOf(l), l.detail].filter(Boolean).join(', ')}`,
         ),
-        command: context.js.command('request', [context.js.subject(endpoint), stringify(request)]),
-        run: () => redrive(context, endpoint, request),
+    ];
+    return facts([
+        ...groups
+            .slice(0, REASONS_MAX)
+            .map(([text, some]) => /** @type {[string, Child]} */ ([exact(some.length), text])),
+        ['…', groups.length > REASONS_MAX ? `and ${plural(groups.length - REASONS_MAX, 'more reason')}` : undefined],
+    ]);
+}
+
+/**
+ * Throws if the dead-letter stream was created again after the letters were read, because their sequences then name others.
+ * @type {(context: Context, letters: DeadLetter[]) => Promise<void>}
+ */
+async function checkSameStream({ js }, letters) {
+    const { storedIn } = letters[0],
+        info = await js.streamInfo(storedIn);
+    const now = await js.nextMessages(
+        info,
+        '>',
+        letters.slice(0, 32).map(({ seq }) => seq),
+    );
+    const same = now.map((m, i) => (m?.seq === letters[i].seq ? m.time === letters[i].time : undefined));
+    if (same.includes(false) || !same.includes(true))
+        throw new Error(
+            `${storedIn} no longer has ${these(letters)}, so nothing was changed. Cancel, and choose again.`,
+        );
+}
+
+/**
+ * Redrives exactly these letters of one stream, oldest first. Adjacent ones of one consumer share a request.
+ * @type {(context: Context, letters: DeadLetter[]) => void}
+ */
+export function redriveSome(context, letters) {
+    const { js } = context,
+        [{ storedIn, consumer, subject }] = letters;
+    /** @type {{ endpoint: string, request: { stream: string, start_seq: bigint, end_seq: bigint } }[]} */
+    const runs = [];
+    for (const letter of letters.toSorted((a, b) => Number(a.seq - b.seq))) {
+        const endpoint = redriveEndpoint(letter),
+            last = runs.at(-1);
+        if (last?.endpoint === endpoint && last.request.end_seq + 1n === letter.seq) last.request.end_seq++;
+        else runs.push({ endpoint, request: { stream: storedIn, start_seq: letter.seq, end_seq: letter.seq } });
+    }
+    confirm(`Redrive ${these(letters)}`, 'Redrive', {
+        preview:
+            letters.length === 1
+                ? h(
+                      'p',
+                      '',
+                      'The consumer ',
+                      h('b', '', consumer),
+                      ' delivers the message on ',
+                      h('code', 'plain', subject),
+                      ' again. No other consumer gets it. ',
+                      `The dead letter leaves ${storedIn}, at the latest when a worker has acknowledged it.`,
+                  )
+                : [
+                      h('p', '', 'Their consumers deliver these messages again. All other dead letters stay.'),
+                      byReason(letters),
+                  ],
+        command: commandLines(runs, ({ endpoint, request }) =>
+            js.command('request', [js.subject(endpoint), stringify(request)]),
+        ),
+        async run(progress, closed) {
+            const tally = newTally();
+            await checkSameStream(context, letters);
+            try {
+                for (const [i, { endpoint, request }] of runs.entries()) {
+                    if (closed?.aborted) throw new Error('You have cancelled the rest.');
+                    await redrive(context, endpoint, request, tally);
+                    progress((i + 1) / runs.length);
+                }
+            } catch (error) {
+                throw tally.redriven > 0 && error instanceof Error
+                    ? new Error(`${error.message} Redriven so far: ${tally.redriven}.`)
+                    : error;
+            }
+            return report(tally);
+        },
     });
 }
 
@@ -121,22 +222,49 @@ export function redriveAll(context, { stream_name: stream, name: consumer }, key
             '',
             'The consumer ',
             h('b', '', consumer),
-            ` delivers all ${key === undefined ? 'its dead letters' : 'dead letters of this key'} again, also those that a search hides. No other consumer gets them.`,
+            ` delivers all ${key === undefined ? 'its dead letters' : 'dead letters of this key'} again, `,
+            'also those that a search hides. No other consumer gets them.',
         ),
         command: context.js.command('consumer redrive', [stream, consumer], { key }),
-        run: () => redrive(context, `CONSUMER.REDRIVE.${stream}.${consumer}`, { key }),
+        run: () => redrive(context, `CONSUMER.REDRIVE.${stream}.${consumer}`, { key }, newTally()).then(report),
     });
 }
 
-/** @type {(context: Context, letter: DeadLetter) => void} */
-export function discard({ js }, { storedIn, seq, time, subject }) {
-    confirm('Discard this dead letter', 'Discard', {
+/** @type {(context: Context, letters: DeadLetter[]) => void} Only the question about several asks for a name. */
+export function discard(context, letters) {
+    const { js } = context,
+        [{ storedIn, subject }] = letters,
+        isOne = letters.length === 1;
+    confirm(`Discard ${these(letters)}`, 'Discard', {
+        preview: !isOne && byReason(letters),
         destroys: {
-            name: storedIn,
-            warning: `This erases the dead letter of ${subject} from ${storedIn} for good. If it has stopped its key, release that key afterwards.`,
+            name: isOne ? undefined : storedIn,
+            warning:
+                `This erases ${isOne ? `the dead letter of ${subject}` : these(letters)} from ${storedIn} for good. ` +
+                'If a dead letter has stopped its key, release that key afterwards.',
         },
-        command: js.command('stream rmm', [storedIn, seq], { force: true }),
-        run: () => js.deleteMessage(storedIn, { seq, time }).then(() => 'The dead letter was discarded'),
+        command: commandLines(letters, ({ seq }) => js.command('stream rmm', [storedIn, seq], { force: true })),
+        async run(progress, closed) {
+            let erased = 0;
+            await checkSameStream(context, letters);
+            await mapSome(letters, async ({ seq }) => {
+                if (closed?.aborted) throw new Error('You have cancelled the rest.');
+                await js.call(`STREAM.MSG.DELETE.${storedIn}`, { seq }, REDRIVE_TIMEOUT_MS).then(
+                    () => progress(++erased / letters.length),
+                    (error) => {
+                        // Another client has removed it meanwhile.
+                        if (
+                            !hasCode(error, ERRORS.noMessage, ERRORS.noSequence) &&
+                            !(hasCode(error, ERRORS.deleteFailed) && /not? .*found/i.test(error.message))
+                        )
+                            throw error;
+                    },
+                );
+            }).catch((error) => {
+                throw erased > 0 ? new Error(`${error.message} Discarded so far: ${erased}.`) : error;
+            });
+            return isOne ? 'The dead letter was discarded' : `Discarded ${plural(erased, 'dead letter')}`;
+        },
     });
 }
 
@@ -146,7 +274,8 @@ export function release({ js }, { stream_name: stream, name: consumer }, key) {
         destroys: {
             name: consumer,
             warning:
-                'The failed message counts as acknowledged, and the later messages of its key are delivered without it. Its dead letter stays.',
+                'The failed message counts as acknowledged, ' +
+                'and the later messages of its key are delivered without it. Its dead letter stays.',
         },
         command: js.command('consumer release', [stream, consumer], { key, force: true }),
         async run() {
@@ -160,6 +289,9 @@ export function release({ js }, { stream_name: stream, name: consumer }, key) {
         },
     });
 }
+
+/** @type {(context: Context, consumer: ConsumerInfo) => boolean} */
+export const mayRelease = ({ js }, c) => js.may(`CONSUMER.RELEASE.${c.stream_name}.${c.name}`);
 
 const KEY_STATES = { stopped: 'stopped', dead_letter: 'becoming a dead letter', delivered: 'with a worker' };
 
@@ -197,11 +329,14 @@ export const blockedKeys = (context, consumers) =>
                     k.state === 'stopped' &&
                     k.key !== undefined &&
                     actions(
-                        button('Redrive key', () => redriveAll(context, k.consumer, k.key)),
-                        button('Release', () => release(context, k.consumer, k.key), 'danger'),
+                        mayRedrive(context, { stream: k.consumer.stream_name, consumer: k.consumer.name }) &&
+                            button('Redrive key', () => redriveAll(context, k.consumer, k.key)),
+                        mayRelease(context, k.consumer) &&
+                            button('Release', () => release(context, k.consumer, k.key), 'danger'),
                     ),
                 'do',
             ],
         ],
         consumers.flatMap((consumer) => (consumer.midge_blocked_keys ?? []).map((key) => ({ ...key, consumer }))),
+        { params: context.params, param: 'keys', id: (k) => `${idOf(k.consumer)} ${k.stream_seq}` },
     );

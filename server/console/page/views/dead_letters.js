@@ -1,12 +1,11 @@
 // The dead letters of the account, or of the consumer that the address names.
-import { backward, page } from '../nats/browse.js';
 import { mapSome } from '../nats/jetstream.js';
 import { consumerSurvey } from '../nats/survey.js';
-import { exact, localTime } from '../text/units.js';
-import { address, changed, link } from '../ui/address.js';
-import { h, keep } from '../ui/dom.js';
-import { messageBody, MessageList, preview } from '../ui/message.js';
-import { panel, refresh, whenChanged } from '../ui/panel.js';
+import { exact } from '../text/units.js';
+import { address, link } from '../ui/address.js';
+import { h } from '../ui/dom.js';
+import { panel, refresh } from '../ui/panel.js';
+import { table } from '../ui/table.js';
 import {
     actions,
     badge,
@@ -21,95 +20,18 @@ import {
     PAGE,
     pager,
     searchField,
-    table,
 } from '../ui/widgets.js';
-import { consumerLink, deadLetterSubject, stateOf, surveyGaps } from './consumers.js';
-import {
-    blockedKeys,
-    deadLetterOf,
-    discard,
-    failure,
-    reasonOf,
-    redriveAll,
-    redriveOne,
-    release,
-} from './dead_letter_changes.js';
-import { matches, sequenceOf } from './messages.js';
-
-/** @typedef {StoredMessage & { letter: import('./dead_letter_changes.js').DeadLetter }} Entry */
-
-/** @type {(c: ConsumerInfo) => string} */
-const filterOf = (c) => (deadLetterSubject(c) ?? '').replace(/\{\{key\}\}$/, '>');
-
-/**
- * Lists the dead letters in one stream, newest first.
- * @type {(context: Context, storedIn: string, filter: string) => HTMLElement}
- */
-function lettersIn(context, storedIn, filter) {
-    const { js, params, signal } = context;
-    const list = new MessageList(
-        (/** @type {Entry} */ { letter, data, time }) => [
-            h('span', 'subject', letter.subject, h('small', 'soft', `${letter.stream} / ${letter.consumer}`)),
-            h('span', 'why', badge(reasonOf(letter), 'error'), letter.detail && h('small', '', letter.detail)),
-            preview(data),
-            h('time', { class: 'n soft', title: time }, localTime(time)),
-            actions(
-                button('Redrive', () => redriveOne(context, letter)),
-                button('Discard', () => discard(context, letter), 'danger'),
-            ),
-        ],
-        (entry) => [failure(entry.letter), messageBody(entry)],
-    );
-    list.element.classList.add('letters');
-
-    const to = params.in === storedIn ? sequenceOf(params.to) : undefined;
-    const read = (/** @type {StreamInfo} */ info) =>
-        page(backward(js, info, filter, 1n, to ?? BigInt(info.state.last_seq)), PAGE, signal, (m) => {
-            const letter = deadLetterOf(storedIn, m);
-            return (
-                letter !== undefined &&
-                (!params.consumer || (letter.stream === params.stream && letter.consumer === params.consumer)) &&
-                matches(m, params.search)
-            );
-        });
-    return keep(
-        card(
-            head(`In stream ${storedIn}`, link('Open the stream', 'stream', { stream: storedIn })),
-            panel(context, whenChanged(context, storedIn, read), ({ messages, resume }) => [
-                messages.length > 0
-                    ? list.draw(
-                          messages.flatMap((m) =>
-                              [deadLetterOf(storedIn, m)]
-                                  .filter((letter) => letter !== undefined)
-                                  .map((letter) => ({ ...m, letter })),
-                          ),
-                      )
-                    : params.search || resume !== undefined
-                      ? empty(
-                            resume === undefined ? 'Nothing matches' : 'No match so far',
-                            resume === undefined
-                                ? 'No dead letter here has that text.'
-                                : 'Go on with "Older" to search more messages.',
-                        )
-                      : empty('No dead letters', 'No failed message is waiting here.'),
-                (resume !== undefined || to !== undefined) &&
-                    h(
-                        'div',
-                        'pager',
-                        h('span', 'soft', 'Newest first'),
-                        linkButton('Newest', to !== undefined && changed({ in: undefined, to: undefined })),
-                        linkButton('Older', resume !== undefined && changed({ in: storedIn, to: `${resume}` })),
-                    ),
-            ]),
-        ),
-    );
-}
+import { calmOf, consumerLink, deadLetterFilter, deadLetterSubject, idOf, stateOf, surveyGaps } from './consumers.js';
+import { blockedKeys, mayRedrive, mayRelease, redriveAll, release } from './dead_letter_changes.js';
+import { lettersIn } from './dead_letter_list.js';
 
 /** @type {(context: Context) => () => Promise<import('../nats/survey.js').Findings>} */
 const oneConsumer =
     ({ js, params }) =>
     async () => ({
         consumers: [await js.consumerInfo(params.stream, params.consumer)],
+        infos: [],
+        missing: [],
         streams: 1,
         total: 1,
         done: true,
@@ -130,7 +52,7 @@ export function deadLettersView(context) {
         const consumers = await mapSome(all.slice(offset, offset + PAGE), (c) =>
             js.consumerInfo(c.stream_name, c.name).catch(() => c),
         );
-        const filters = [...new Set(consumers.map(filterOf))];
+        const filters = [...new Set(consumers.map(deadLetterFilter))];
         const targets = new Map(
             await mapSome(filters, async (filter) => /** @type {const} */ ([filter, await js.streamNames(filter)])),
         );
@@ -198,7 +120,8 @@ export function deadLettersView(context) {
                                 h(
                                     'p',
                                     'soft',
-                                    'The later messages of these keys wait until the failed one is redriven, or the key is released. Up to ten keys of each consumer are shown.',
+                                    'The later messages of these keys wait until the failed one is redriven, or the key is released. ',
+                                    'Up to ten keys of each consumer are shown.',
                                 ),
                                 blockedKeys(context, stopped),
                             ),
@@ -208,29 +131,37 @@ export function deadLettersView(context) {
                         table(
                             [
                                 ['Consumer', consumerLink],
-                                ['State', (c) => badge(...stateOf(c)), 'state'],
+                                ['State', (c) => badge(...stateOf(c)), 'state', calmOf],
                                 ['Stream', (c) => name(link(c.stream_name, 'stream', { stream: c.stream_name }))],
                                 [
                                     'Dead-letter subject',
                                     (c) => [
                                         name(h('code', 'plain', deadLetterSubject(c))),
-                                        targets.get(filterOf(c))?.length === 0 &&
+                                        targets.get(deadLetterFilter(c))?.length === 0 &&
                                             badge('no stream in this account', 'warning'),
                                     ],
                                 ],
-                                ['Originals held', (c) => exact(c.midge_dead_letter?.held ?? 0), 'n'],
+                                [
+                                    'Originals held',
+                                    (c) => exact(c.midge_dead_letter?.held ?? 0),
+                                    'n',
+                                    (c) => c.midge_dead_letter?.held,
+                                ],
                                 [
                                     '',
                                     (c) =>
                                         actions(
-                                            button('Redrive all', () => redriveAll(context, c)),
+                                            mayRedrive(context, { stream: c.stream_name, consumer: c.name }) &&
+                                                button('Redrive all', () => redriveAll(context, c)),
                                             Boolean(c.midge_dead_letter?.held) &&
+                                                mayRelease(context, c) &&
                                                 button('Release all', () => release(context, c), 'danger'),
                                         ),
                                     'do',
                                 ],
                             ],
                             consumers,
+                            { params, id: idOf },
                         ),
                         pager(offset, total),
                     ),

@@ -1,41 +1,26 @@
 // Browses, searches and follows the messages of a stream.
-import { backward, forward, page } from '../nats/browse.js';
+import { FORMATS } from '../decode/payload.js';
+import { COMPARISONS, isSearch, matcher } from '../decode/query.js';
+import { page, Search, walk } from '../nats/browse.js';
 import { token } from '../nats/jetstream.js';
 import { checkSubject } from '../nats/protocol.js';
-import { decode } from '../text/bytes.js';
 import { exact, localTime, plural, readDuration } from '../text/units.js';
 import { address, changed, link } from '../ui/address.js';
 import { confirm } from '../ui/dialog.js';
 import { h } from '../ui/dom.js';
 import { drawnOnce, messageBody, messageLine, MessageList } from '../ui/message.js';
 import { panel, whenChanged } from '../ui/panel.js';
-import {
-    actions,
-    badge,
-    button,
-    card,
-    contains,
-    empty,
-    facts,
-    filterForm,
-    heading,
-    linkButton,
-    PAGE,
-} from '../ui/widgets.js';
-import { deadLetterOf, failure, redriveOne } from './dead_letter_changes.js';
+import { isRunning, searchLoader, searchProgress } from '../ui/search.js';
+import { actions, badge, button, card, empty, facts, filterForm, heading, linkButton, PAGE } from '../ui/widgets.js';
+import { deadLetterOf, failure, mayRedrive, redriveSome } from './dead_letter_changes.js';
 
 const FOLLOWED_MAX = 200;
 const FOLLOW_MS = 500;
+const FOLLOW_EXAMINED = 5000n;
+const MATCHES_MAX = 100;
 
 /** @type {(text: string | undefined) => bigint | undefined} */
 export const sequenceOf = (text) => (/^\d{1,20}$/.test(text ?? '') ? BigInt(text ?? '') : undefined);
-
-/** @type {(message: Message, search?: string) => boolean} */
-export const matches = ({ subject, headers, data }, search) =>
-    !search ||
-    contains(subject, search) ||
-    headers.some((pair) => contains(pair.join(': '), search)) ||
-    contains(decode(data), search);
 
 /**
  * Returns the sequence that the user means by a number, a time, or a duration before now.
@@ -73,11 +58,12 @@ export function storedMessage(context, stream, message, ...more) {
     const letter = deadLetterOf(stream, message);
     return [
         letter && failure(letter),
-        messageBody(message),
+        messageBody(message, context.params),
         actions(
-            letter && button('Redrive', () => redriveOne(context, letter), 'primary'),
+            letter && mayRedrive(context, letter) && button('Redrive', () => redriveSome(context, [letter]), 'primary'),
             more,
-            button('Delete message', () => deleteMessage(context, stream, message), 'danger'),
+            context.js.may(`STREAM.MSG.DELETE.${stream}`) &&
+                button('Delete message', () => deleteMessage(context, stream, message), 'danger'),
         ),
     ];
 }
@@ -88,7 +74,7 @@ export function storedMessage(context, stream, message, ...more) {
  */
 export function follower(context, stream, list, filter) {
     const { js, params, signal } = context,
-        filtered = filter !== '>' || Boolean(params.search);
+        filtered = filter !== '>' || isSearch(params);
     /** @type {{ messages: StoredMessage[], seen?: bigint, created?: string, skipped: bigint }} */
     let state = { messages: [], skipped: 0n };
     const load = async () => {
@@ -98,19 +84,21 @@ export function follower(context, stream, list, filter) {
         const { messages, seen, skipped } =
             info.created === before.created ? before : { messages: [], seen: undefined, skipped: 0n };
         if (seen !== undefined && (list.isOpen || last <= seen)) return { ...before, waiting: last - seen };
-        const fresh = await page(backward(js, info, filter, (seen ?? 0n) + 1n, last), PAGE, signal, (m) =>
-            matches(m, params.search),
-        );
+        const low = isSearch(params) && last - (seen ?? 0n) > FOLLOW_EXAMINED ? last - FOLLOW_EXAMINED : (seen ?? 0n);
+        const fresh = await page(walk(js, info, { filter, low: low + 1n, newestFirst: true }), signal, {
+            size: PAGE,
+            accept: matcher(params),
+        });
         // With a filter, only the range that was not read is known, and not how many of its messages match.
         const missed =
             seen === undefined
                 ? 0n
                 : filtered
-                  ? (fresh.resume ?? seen) - seen
-                  : last - seen - BigInt(fresh.messages.length);
+                  ? (fresh.resume ?? low) - seen
+                  : last - seen - BigInt(fresh.found.length);
         if (state === before)
             state = {
-                messages: [...fresh.messages, ...messages].slice(0, FOLLOWED_MAX),
+                messages: [...fresh.found, ...messages].slice(0, FOLLOWED_MAX),
                 seen: last,
                 created: info.created,
                 skipped: skipped + missed,
@@ -126,7 +114,7 @@ export function follower(context, stream, list, filter) {
                 'live soft',
                 list.isOpen ? badge('paused', 'note') : badge('live', 'good'),
                 list.isOpen
-                    ? `Close the open message to go on. ${plural(waiting, 'message')} arrived meanwhile.`
+                    ? `Close the open message, or clear the selection, to go on. ${plural(waiting, 'message')} arrived meanwhile.`
                     : 'New messages appear at the top.',
                 skipped > 0n &&
                     badge(
@@ -148,60 +136,74 @@ export function follower(context, stream, list, filter) {
  * @type {(context: Context, stream: string, list: MessageList<StoredMessage>, filter: string) => Child}
  */
 function pages(context, stream, list, filter) {
-    const { js, params, signal } = context;
-    const read = async (/** @type {StreamInfo} */ info) => {
-        const last = BigInt(info.state.last_seq);
-        const start = params.from ? await resolveStart(context, info, params.from) : (sequenceOf(params.to) ?? last);
-        const walk = params.from
-            ? forward(js, info, filter, start, last)
-            : backward(js, info, filter, 1n, start < last ? start : last);
-        return { ...(await page(walk, PAGE, signal, (m) => matches(m, params.search))), state: info.state, start };
-    };
-    /** @type {Awaited<ReturnType<typeof read>> | undefined} */
-    let shown;
-    const poll = whenChanged(context, stream, read);
-    // A page that the user reads holds still, and a search is not repeated unasked.
-    const load = async (/** @type {boolean} */ forced) =>
-        (shown = forced || !shown || !(list.isOpen || params.search) ? await poll(forced) : shown);
-
-    return panel(context, load, ({ messages, examined, resume, state, start }) => {
-        const onward = resume !== undefined && `${resume}`;
-        const newer = params.from ? onward : start < state.last_seq && `${start + 1n}`;
-        const older = params.from ? start > state.first_seq && start > 1n && `${start - 1n}` : onward;
-        const order = params.from ? 'Oldest first' : 'Newest first';
-        if (state.messages === 0)
-            return empty(
-                'No messages',
-                state.last_seq > 0
-                    ? 'All messages were consumed or removed. New ones will appear here.'
-                    : "Publish to one of the stream's subjects, and the message will appear here.",
-            );
-        return [
-            messages.length > 0
-                ? list.draw(messages)
-                : empty(
-                      resume === undefined ? 'Nothing matches' : 'No match so far',
-                      resume === undefined
-                          ? 'There is no such message in this direction.'
-                          : `Go on with "${params.from ? 'Newer' : 'Older'}" to search more messages.`,
-                  ),
-            h(
-                'div',
-                'pager',
-                h(
-                    'span',
-                    'soft',
-                    params.search
-                        ? `${order}. ${exact(messages.length)} of ${plural(examined, 'searched message')} match.`
-                        : order,
-                ),
-                linkButton('Newest', Boolean(params.from || params.to) && changed({ from: undefined, to: undefined })),
-                linkButton('Newer', newer && changed({ from: newer, to: undefined })),
-                linkButton('Older', older && changed({ from: undefined, to: older })),
-                linkButton('Oldest', older && changed({ from: `${state.first_seq}`, to: undefined })),
-            ),
-        ];
+    const { js, params } = context,
+        searches = isSearch(params);
+    const load = searchLoader(context, stream, {
+        query: () => '', // Another query has another address, and so another view.
+        // A page that the user reads holds still, and a search is not repeated unasked.
+        holds: () => searches || list.isInUse,
+        async begin(info) {
+            const start = params.from
+                ? await resolveStart(context, info, params.from)
+                : (sequenceOf(params.to) ?? BigInt(info.state.last_seq));
+            const range = params.from ? { filter, low: start } : { filter, high: start, newestFirst: true };
+            return {
+                start,
+                search: new Search(walk(js, info, range), {
+                    size: searches ? MATCHES_MAX : PAGE,
+                    accept: matcher(params),
+                }),
+            };
+        },
     });
+
+    return panel(
+        context,
+        load,
+        ({ search, start, info: { state }, latest }) => {
+            const { found, resume } = search,
+                onward = resume !== undefined && `${resume}`;
+            const newer = params.from ? onward : start < latest.state.last_seq && `${start + 1n}`;
+            const older = params.from ? start > state.first_seq && start > 1n && `${start - 1n}` : onward;
+            const order = params.from ? 'Oldest first' : 'Newest first';
+            const tally = `${exact(found.length)} of ${plural(search.examined, 'searched message')} match.`;
+            if (state.messages === 0) {
+                return empty(
+                    'No messages',
+                    state.last_seq > 0
+                        ? 'All messages were consumed or removed. New ones will appear here.'
+                        : "Publish to one of the stream's subjects, and the message will appear here.",
+                );
+            }
+            const scope = params.from || params.to ? ' in this direction' : '';
+            return [
+                searchProgress(context, search, tally),
+                found.length > 0
+                    ? list.draw(found)
+                    : search.state === 'ended' && empty('Nothing matches', `There is no such message${scope}.`),
+                search.state === 'ended' &&
+                    h(
+                        'div',
+                        'pager',
+                        h(
+                            'span',
+                            'soft',
+                            searches
+                                ? `${order}. ${tally}${onward ? ` More follow under "${params.from ? 'Newer' : 'Older'}".` : ''}`
+                                : order,
+                        ),
+                        linkButton(
+                            'Newest',
+                            Boolean(params.from || params.to) && changed({ from: undefined, to: undefined }),
+                        ),
+                        linkButton('Newer', newer && changed({ from: newer, to: undefined })),
+                        linkButton('Older', older && changed({ from: undefined, to: older })),
+                        linkButton('Oldest', older && changed({ from: `${state.first_seq}`, to: undefined })),
+                    ),
+            ];
+        },
+        { partial: isRunning },
+    );
 }
 
 /** @type {(context: Context, stream: string) => Child} */
@@ -209,20 +211,33 @@ export function messageBrowser(context, stream) {
     const { params } = context,
         filter = params.subject || '>';
     const list = new MessageList(
-        (/** @type {StoredMessage} */ m) => messageLine(`${m.seq}`, m.time, m.subject, m.data),
+        (/** @type {StoredMessage} */ m) => messageLine(`${m.seq}`, m.time, m.subject, m, params),
         (m) =>
-            storedMessage(context, stream, m, linkButton('Permalink', address('message', { stream, seq: `${m.seq}` }))),
+            storedMessage(
+                context,
+                stream,
+                m,
+                linkButton('Permalink', address('message', { stream, seq: `${m.seq}`, format: params.format })),
+            ),
     );
     const form = filterForm(
         params,
         [
+            ['search', 'Search', 'text in payload, subject or headers'],
+            ['field', 'In JSON field or header', 'anywhere'],
+            ['compare', 'Comparison', COMPARISONS],
             ['subject', 'Subject', 'all subjects'],
-            ['from', 'Start at', 'sequence, time, or 15m'],
-            ['search', 'Search', 'text in payload or headers'],
+            ['from', 'Start at', 'seq., time or 15m'],
+            [
+                'format',
+                'Decode as',
+                { '': 'automatic', ...Object.fromEntries([...FORMATS.keys()].map((format) => [format, format])) },
+            ],
         ],
         'Apply',
         { to: undefined },
     );
+    form.classList.add('query');
     form.append(
         params.live
             ? linkButton('Stop following', changed({ live: undefined }))
@@ -230,6 +245,8 @@ export function messageBrowser(context, stream) {
     );
     try {
         checkSubject(filter, { wildcards: true });
+        if (params.compare && !params.field)
+            throw new Error('Name the JSON field or the header to compare, such as customer.id.');
     } catch (error) {
         return card(
             form,

@@ -8,9 +8,11 @@ import { address } from '../ui/address.js';
 import { h } from '../ui/dom.js';
 import { messageLine, MessageList, payload } from '../ui/message.js';
 import { explain, panel, refresh } from '../ui/panel.js';
-import { card, contains, empty, heading, name, searchField, table, tabs, when } from '../ui/widgets.js';
-import { noMatch, valuesLoader, valuesPager } from './values.js';
+import { isRunning } from '../ui/search.js';
+import { card, contains, empty, heading, name, searchField, tabs, when } from '../ui/widgets.js';
+import { noMatch, valuesLoader, valuesPager, valuesProgress, valuesTable } from './values.js';
 
+const COUNTED_MAX = 1000;
 const RETAINED = '$MQTT.rmsgs.';
 
 /** @type {(subject: string) => string} the inverse of the mapping in runtime/mqtt/topic.h */
@@ -39,6 +41,9 @@ const unlessMissing = (load) => (/** @type {boolean} */ forced) =>
         return undefined;
     });
 
+/** @type {(found?: import('./values.js').Values) => boolean} */
+const partial = (found) => found !== undefined && isRunning(found);
+
 const unused = () =>
     empty('No MQTT client has connected yet', [
         'A server that is started with ',
@@ -58,23 +63,28 @@ function retained(context) {
     });
     const list = new MessageList(
         (/** @type {StoredMessage & { name: string }} */ m) =>
-            messageLine(`QoS ${(parseInt(header(m, 'Nmqtt-RFlags') ?? '0', 16) >> 1) & 3}`, m.time, m.name, m.data),
-        (m) => payload(m.data, 'retained.bin'),
+            messageLine(`QoS ${(parseInt(header(m, 'Nmqtt-RFlags') ?? '0', 16) >> 1) & 3}`, m.time, m.name, m),
+        (m) => payload(m, 'retained.bin'),
     );
-    return panel(context, unlessMissing(load), (found) =>
-        found === undefined
-            ? unused()
-            : [
-                  found.rows.length > 0
-                      ? list.draw(found.rows)
-                      : params.search || !found.whole
-                        ? noMatch(found)
-                        : empty(
-                              'No retained messages',
-                              'The last message that a device has published to a topic with the retain flag will appear here.',
-                          ),
-                  valuesPager(params, found),
-              ],
+    return panel(
+        context,
+        unlessMissing(load),
+        (found) =>
+            found === undefined
+                ? unused()
+                : [
+                      valuesProgress(context, found),
+                      found.rows.length > 0
+                          ? list.draw(found.rows)
+                          : params.search || !found.whole
+                            ? noMatch(found)
+                            : empty(
+                                  'No retained messages',
+                                  'The last message that a device has published to a topic with the retain flag will appear here.',
+                              ),
+                      valuesPager(params, found),
+                  ],
+        { partial },
     );
 }
 
@@ -110,14 +120,18 @@ function sessions(context) {
         let failure;
         const failed = (/** @type {unknown} */ error) => void (failure = error);
         messages.catch(failed);
+        // A sorted list can be long, and each count is a request.
         const rows = await mapSome(found.rows, async (m) => {
             const record = parseObject(decode(m.data)) ?? {};
             return {
                 ...m,
                 record,
-                queued: await messages
-                    .then(({ state }) => queued(context, state.midge_queues?.address, record))
-                    .catch(failed),
+                queued:
+                    found.rows.length > COUNTED_MAX
+                        ? undefined
+                        : await messages
+                              .then(({ state }) => queued(context, state.midge_queues?.address, record))
+                              .catch(failed),
             };
         });
         return { ...found, rows, failure };
@@ -130,8 +144,10 @@ function sessions(context) {
                 ? unused()
                 : [
                       found.failure !== undefined && explain(found.failure),
+                      valuesProgress(context, found),
                       found.rows.length > 0
-                          ? table(
+                          ? valuesTable(
+                                params,
                                 [
                                     ['Client ID', (s) => name(s.name, s.name)],
                                     [
@@ -148,8 +164,13 @@ function sessions(context) {
                                                 : undefined,
                                         'wide',
                                     ],
-                                    ['Queued', (s) => (s.queued === undefined ? undefined : count(s.queued)), 'n'],
-                                    ['Last change', (s) => when(s.time), 'n'],
+                                    [
+                                        'Queued',
+                                        (s) => (s.queued === undefined ? undefined : count(s.queued)),
+                                        'n',
+                                        (s) => s.queued,
+                                    ],
+                                    ['Last change', (s) => when(s.time), 'n', (s) => s.seq],
                                 ],
                                 found.rows,
                             )
@@ -161,7 +182,7 @@ function sessions(context) {
                               ),
                       valuesPager(params, found),
                   ],
-        { every: 5000 },
+        { every: 5000, partial },
     );
 }
 

@@ -6,6 +6,8 @@ import { address, link } from '../ui/address.js';
 import { ask, confirm, field, fields, input } from '../ui/dialog.js';
 import { h } from '../ui/dom.js';
 import { panel, refresh } from '../ui/panel.js';
+import { isRunning } from '../ui/search.js';
+import { timeKey } from '../ui/table.js';
 import {
     actions,
     button,
@@ -19,13 +21,12 @@ import {
     replicas,
     save,
     searchField,
-    table,
     toast,
     when,
 } from '../ui/widgets.js';
 import { createBucket, deleteStream } from './stream_changes.js';
 import { placeColumns, streamList } from './streams.js';
-import { noMatch, valuesLoader, valuesPager } from './values.js';
+import { noMatch, valuesLoader, valuesPager, valuesProgress, valuesTable } from './values.js';
 
 const TOO_LARGE = `The console handles objects of up to ${size(OBJECT_MAX)}. The command takes any size.`;
 
@@ -101,8 +102,8 @@ export const storesView = (context) =>
         columns: [
             ['Description', (s) => s.config.description && name(s.config.description), 'wide'],
             ...placeColumns(context),
-            ['Size', (s) => size(s.state.bytes), 'n'],
-            ['Last change', (s) => when(s.state.last_ts), 'n'],
+            ['Size', (s) => size(s.state.bytes), 'n', (s) => s.state.bytes],
+            ['Last change', (s) => when(s.state.last_ts), 'n', (s) => timeKey(s.state.last_ts)],
         ],
         create: () =>
             createBucket(context, {
@@ -120,6 +121,7 @@ export function objectsView(context) {
         bucket = token(params.bucket),
         store = new ObjectStore(context, bucket),
         { stream } = store;
+    const mayWrite = context.nc.may(`$O.${bucket}.M.*`);
     const load = valuesLoader(context, stream, {
         filter: () => `$O.${bucket}.M.>`,
         nameOf: (m) => [recordOf(m)?.name].find((object) => object !== undefined && contains(object, params.search)),
@@ -140,57 +142,67 @@ export function objectsView(context) {
                     [link('Objects', 'stores')],
                     bucket,
                     [h('span', 'soft', size(info.state.bytes)), replicas(info.cluster)],
-                    button('Upload', () => upload(context, store), 'primary'),
+                    mayWrite && button('Upload', () => upload(context, store), 'primary'),
                     linkButton('Settings', address('stream', { stream, tab: 'settings' })),
-                    button(
-                        'Delete',
-                        () =>
-                            deleteStream(context, {
-                                stream,
-                                name: bucket,
-                                noun: 'store',
-                                command: 'object del',
-                                list: 'stores',
-                            }),
-                        'danger',
-                    ),
+                    js.may(`STREAM.DELETE.${stream}`) &&
+                        button(
+                            'Delete',
+                            () =>
+                                deleteStream(context, {
+                                    stream,
+                                    name: bucket,
+                                    noun: 'store',
+                                    command: 'object del',
+                                    list: 'stores',
+                                }),
+                            'danger',
+                        ),
                 ),
+            { title: heading([link('Objects', 'stores')], bucket, undefined) },
         ),
         card(
             head('Objects', searchField(params, 'Search', refresh)),
-            panel(context, load, (found) => [
-                found.rows.length > 0
-                    ? table(
-                          [
-                              ['Name', (m) => name(m.name, m.name)],
+            panel(
+                context,
+                load,
+                (found) => [
+                    valuesProgress(context, found),
+                    found.rows.length > 0
+                        ? valuesTable(
+                              params,
                               [
-                                  'Description',
-                                  (m) => [recordOf(m)?.description].map((text) => text && name(`${text}`)).at(0),
-                                  'wide',
+                                  ['Name', (m) => name(m.name, m.name)],
+                                  [
+                                      'Description',
+                                      (m) => [recordOf(m)?.description].map((text) => text && name(`${text}`)).at(0),
+                                      'wide',
+                                  ],
+                                  ['Size', (m) => size(recordOf(m)?.size ?? 0), 'n', (m) => recordOf(m)?.size],
+                                  ['Changed', (m) => when(m.time), 'n', (m) => m.seq],
+                                  [
+                                      '',
+                                      (m) =>
+                                          actions(
+                                              fetcher(recordOf(m)),
+                                              mayWrite &&
+                                                  button('Delete', () => deleteObject(context, store, m), 'danger'),
+                                          ),
+                                      'do',
+                                  ],
                               ],
-                              ['Size', (m) => size(recordOf(m)?.size ?? 0), 'n'],
-                              ['Changed', (m) => when(m.time), 'n'],
-                              [
-                                  '',
-                                  (m) =>
-                                      actions(
-                                          fetcher(recordOf(m)),
-                                          button('Delete', () => deleteObject(context, store, m), 'danger'),
-                                      ),
-                                  'do',
-                              ],
-                          ],
-                          found.rows,
-                      )
-                    : params.search || !found.whole
-                      ? noMatch(found)
-                      : empty(
-                            'No objects yet',
-                            'Files that you or your programs put into this store will appear here.',
-                            button('Upload the first file', () => upload(context, store), 'primary'),
-                        ),
-                valuesPager(params, found),
-            ]),
+                              found.rows,
+                          )
+                        : params.search || !found.whole
+                          ? noMatch(found)
+                          : empty(
+                                'No objects yet',
+                                'Files that you or your programs put into this store will appear here.',
+                                mayWrite && button('Upload the first file', () => upload(context, store), 'primary'),
+                            ),
+                    valuesPager(params, found),
+                ],
+                { partial: isRunning },
+            ),
         ),
     ];
 }

@@ -4,7 +4,7 @@ import { checkSubject } from '../nats/protocol.js';
 import { encode } from '../text/bytes.js';
 import { fitsOperand } from '../text/shell.js';
 import { count, exact, plural } from '../text/units.js';
-import { changed } from '../ui/address.js';
+import { setParams } from '../ui/address.js';
 import { actionForm, field, fields, input, select, textarea } from '../ui/dialog.js';
 import { h, keep, show } from '../ui/dom.js';
 import { messageBody, messageLine, MessageList } from '../ui/message.js';
@@ -95,6 +95,9 @@ export function publishAction({ nc, js }, start) {
     };
 }
 
+/** @type {(message: Message) => Message} A kept message must not keep the buffer in which it has arrived. */
+const copied = (message) => ({ ...message, data: message.data.slice() });
+
 /** @typedef {Message & { seq: bigint, time: string }} Received */
 
 /**
@@ -103,7 +106,7 @@ export function publishAction({ nc, js }, start) {
  */
 function watch({ nc }, subject, signal, box) {
     const list = new MessageList(
-        (/** @type {Received} */ m) => messageLine(`${m.seq}`, m.time, m.subject, m.data),
+        (/** @type {Received} */ m) => messageLine(`${m.seq}`, m.time, m.subject, m),
         messageBody,
     );
     /** @type {Received[]} */
@@ -124,7 +127,7 @@ function watch({ nc }, subject, signal, box) {
                 received++;
                 tick.bytes += size;
                 if (++tick.messages <= KEPT_PER_TICK && !tick.paused)
-                    messages.unshift({ ...read(), seq: BigInt(received), time: new Date().toISOString() });
+                    messages.unshift({ ...copied(read()), seq: BigInt(received), time: new Date().toISOString() });
                 else skipped++;
                 if (tick.messages >= RECEIVED_PER_TICK || tick.bytes >= BYTES_PER_TICK) {
                     tick.stopped = performance.now();
@@ -148,7 +151,10 @@ function watch({ nc }, subject, signal, box) {
                               : list.isOpen
                                 ? badge('paused', 'note')
                                 : badge('live', 'good'),
-                          `${plural(received, 'message')} received.${list.isOpen && !signal.aborted ? ' Close the open message to go on.' : ''}`,
+                          `${plural(received, 'message')} received.`,
+                          list.isOpen &&
+                              !signal.aborted &&
+                              ' Close the open message, or clear the selection, to go on.',
                           skipped > 0 &&
                               badge(
                                   `skipped ${exact(skipped)} of them`,
@@ -210,7 +216,7 @@ function subscriber(context) {
         try {
             const wanted = subject.value.trim() || '>';
             watch(context, wanted, AbortSignal.any([running.signal, context.signal]), box);
-            history.replaceState(null, '', changed({ subject: wanted }));
+            setParams(context.params, { subject: wanted });
             show(command, commandBox(context.js.command('sub', [wanted])));
             subject.value = wanted;
             stop.disabled = false;

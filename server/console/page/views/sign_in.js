@@ -163,7 +163,8 @@ export async function signIn(main, { first, refusal }) {
             h(
                 'p',
                 'soft',
-                'Use the credentials of a NATS user. The console can do what that user may do, and forgets them when you close or reload the page.',
+                'Use the credentials of a NATS user. The console can do what that user may do, ',
+                'and forgets them when you close or reload the page.',
             ),
             elsewhere,
             issuers.length > 0 && h('div', 'soft or', 'or'),

@@ -11,6 +11,7 @@ import { h } from '../ui/dom.js';
 import { payload } from '../ui/message.js';
 import { panel } from '../ui/panel.js';
 import { describe } from '../ui/settings.js';
+import { pagedTable } from '../ui/table.js';
 import {
     badge,
     button,
@@ -22,10 +23,8 @@ import {
     heading,
     name,
     offsetOf,
-    PAGE,
     pager,
     replicas,
-    table,
     tabs,
     tiles,
     when,
@@ -50,7 +49,9 @@ function publishTo(context, { config }) {
 
 /** @type {(context: Context, stream: string) => Child} */
 function summary(context, stream) {
-    const meter = rateMeter();
+    const { nc, js } = context,
+        meter = rateMeter(),
+        may = (/** @type {string} */ verb) => js.may(`STREAM.${verb}.${stream}`);
     return panel(
         context,
         () => context.js.streamInfo(stream),
@@ -66,21 +67,23 @@ function summary(context, stream) {
                         config.sealed === true && badge('sealed', 'warning'),
                         replicas(info.cluster),
                     ],
-                    config.subjects && button('Publish', () => publishTo(context, info), 'primary'),
-                    button('Edit', () => editStream(context, info)),
-                    button('Purge', () => purgeStream(context, stream), 'danger'),
-                    button(
-                        'Delete',
-                        () =>
-                            deleteStream(context, {
-                                stream,
-                                name: stream,
-                                noun: 'stream',
-                                command: 'stream rm',
-                                list: 'streams',
-                            }),
-                        'danger',
-                    ),
+                    config.subjects?.some((/** @type {string} */ subject) => nc.may(subject)) &&
+                        button('Publish', () => publishTo(context, info), 'primary'),
+                    may('UPDATE') && button('Edit', () => editStream(context, info)),
+                    may('PURGE') && button('Purge', () => purgeStream(context, stream), 'danger'),
+                    may('DELETE') &&
+                        button(
+                            'Delete',
+                            () =>
+                                deleteStream(context, {
+                                    stream,
+                                    name: stream,
+                                    noun: 'stream',
+                                    command: 'stream rm',
+                                    list: 'streams',
+                                }),
+                            'danger',
+                        ),
                 ),
                 h('p', 'soft', h('code', 'plain', subjectsOf(info)), config.description && ` · ${config.description}`),
                 tiles([
@@ -93,26 +96,32 @@ function summary(context, stream) {
                 ]),
             ];
         },
+        { title: heading([link('Streams', 'streams')], stream, undefined) },
     );
 }
 
 /** @type {(context: Context, stream: string) => Child} */
 function consumersTab(context, stream) {
-    const offset = offsetOf(context.params),
+    const { js, params } = context,
         create = () => createConsumer(context, stream);
+    const mayCreate = js.may(`CONSUMER.CREATE.${stream}.>`),
+        endpoint = `CONSUMER.LIST.${stream}`;
+    // Only a sorted list needs all pages.
+    const load = async () => {
+        if (params.sort === undefined) return js.call(endpoint, { offset: offsetOf(params) });
+        const consumers = await js.list(endpoint, 'consumers');
+        return { consumers, total: consumers.length, skip: offsetOf(params) };
+    };
     return card(
-        head('Consumers', button('New consumer', create)),
-        panel(
-            context,
-            () => context.js.call(`CONSUMER.LIST.${stream}`, { offset }),
-            ({ consumers, total }) =>
-                total === 0
-                    ? empty(
-                          'No consumers yet',
-                          'A consumer hands the messages of this stream to workers, and remembers which they have acknowledged.',
-                          button('Create the first consumer', create, 'primary'),
-                      )
-                    : [consumerTable(consumers.slice(0, PAGE)), pager(offset, total)],
+        head('Consumers', mayCreate && button('New consumer', create)),
+        panel(context, load, ({ consumers, total, skip = 0 }) =>
+            total === 0
+                ? empty(
+                      'No consumers yet',
+                      'A consumer hands the messages of this stream to workers, and remembers which they have acknowledged.',
+                      mayCreate && button('Create the first consumer', create, 'primary'),
+                  )
+                : [consumerTable(params, consumers, skip), pager(offsetOf(params), total)],
         ),
     );
 }
@@ -141,19 +150,19 @@ function subjectsTab(context, stream) {
                     );
                 return rows.length === 0
                     ? empty('No subjects', 'The stream has no message on such a subject.')
-                    : [
-                          table(
+                    : pagedTable(
+                          params,
+                          [
                               [
-                                  [
-                                      'Subject',
-                                      ([subject]) => name(link(subject, 'stream', { stream, subject }), subject),
-                                  ],
-                                  ['Messages', ([, n]) => exact(n), 'n'],
+                                  'Subject',
+                                  ([subject]) => name(link(subject, 'stream', { stream, subject }), subject),
+                                  '',
+                                  ([subject]) => subject,
                               ],
-                              rows.slice(offsetOf(params), offsetOf(params) + PAGE),
-                          ),
-                          pager(offsetOf(params), rows.length),
-                      ];
+                              ['Messages', ([, n]) => exact(n), 'n', ([, n]) => n],
+                          ],
+                          rows,
+                      );
             },
             { every: 30000 },
         ),
@@ -168,7 +177,9 @@ export function configCard() {
         if (last?.text !== stringify(config))
             last = {
                 text: stringify(config),
-                element: payload(encode(stringify(config, 2)), `${config.name}.json`, { title: 'All settings' }),
+                element: payload({ data: encode(stringify(config, 2)) }, `${config.name}.json`, {
+                    title: 'All settings',
+                }),
             };
         return card(head('Settings'), h('div', 'columns', facts(summarized), last.element));
     };

@@ -176,8 +176,8 @@ export function editStream({ js }, info) {
 }
 
 /** @type {(context: Context, stream: string) => void} */
-export function purgeStream({ js }, stream) {
-    const subject = input('subject', '', 'all subjects'),
+export function purgeStream({ js, params }, stream) {
+    const subject = input('subject', params.subject, 'all subjects'),
         newest = input('keep', '', 'none');
     ask(`Purge ${stream}`, {
         verb: 'Purge',

@@ -3,9 +3,10 @@ import { PermissionError } from '../nats/connection.js';
 import { ERRORS, hasCode } from '../nats/jetstream.js';
 import { count, size } from '../text/units.js';
 import { link } from '../ui/address.js';
-import { rateMeter } from '../ui/chart.js';
+import { rateMeters } from '../ui/chart.js';
 import { h } from '../ui/dom.js';
 import { explain, panel, refresh } from '../ui/panel.js';
+import { table, timeKey } from '../ui/table.js';
 import {
     badge,
     button,
@@ -19,7 +20,6 @@ import {
     pager,
     replicas,
     searchField,
-    table,
     when,
 } from '../ui/widgets.js';
 import { createStream, RETENTIONS } from './stream_changes.js';
@@ -28,7 +28,10 @@ const INFO_TIMEOUT_MS = 1500;
 const NAMES_POLLED_MAX = 1024;
 const NAMES_MS = 30000;
 
-/** @typedef {[title: string, cell: (info: StreamInfo, rate?: number) => Child, style?: 'n' | 'wide' | 'state']} Column */
+/** @typedef {import('../ui/table.js').Column<StreamInfo & { rate?: number }>} Column */
+
+/** @type {(rate: number | undefined) => string | undefined} */
+export const rateText = (rate) => (rate === undefined ? undefined : `${count(rate)}/s`);
 
 /**
  * @typedef {object} Listing
@@ -42,17 +45,50 @@ const NAMES_MS = 30000;
  */
 
 /**
- * Fetches all names, but the state only of the streams on the page.
+ * Fetches all names, but the state only of the streams on the page, unless the list is sorted by their state.
  * @param {Context} context
  * @param {Listing} listing
  */
 export function streamList(context, { title, noun, nameOf, linkTo, columns, purpose, create }) {
     const { js, params } = context;
-    /** @type {Map<string, ReturnType<typeof rateMeter>>} */
-    let meters = new Map();
+    const ratesOf = rateMeters(),
+        mayCreate = js.may('STREAM.CREATE.*');
+    /** @type {{ infos: Map<string, StreamInfo>, restsUntil: number } | undefined} */
+    let all;
     /** @type {{ list: string[], time: number }} */
     let names = { list: [], time: 0 };
     let typing = false;
+
+    /** @param {string[]} streams A long list is read again only after ten times its duration. */
+    const listed = async (streams) => {
+        const began = Date.now(),
+            isFresh = all === undefined || began >= all.restsUntil;
+        if (all === undefined || isFresh) {
+            const infos = await js.list('STREAM.LIST', 'streams');
+            all = {
+                infos: new Map(infos.map((info) => [info.config.name, info])),
+                restsUntil: began + 10 * (Date.now() - began),
+            };
+        }
+        const { infos } = all;
+        return streams.map((stream) => ({
+            stream,
+            info: infos.get(stream),
+            error: infos.has(stream) ? undefined : new Error('It has not replied.'),
+            isFresh,
+        }));
+    };
+    /** @param {string[]} streams */
+    const asked = (streams) =>
+        Promise.all(
+            streams.map((stream) =>
+                js.streamInfo(stream, undefined, INFO_TIMEOUT_MS).then(
+                    (info) => ({ stream, info, error: undefined, isFresh: true }),
+                    (/** @type {Error} */ error) => ({ stream, info: undefined, error, isFresh: true }),
+                ),
+            ),
+        );
+    let rates = ratesOf([]);
 
     const load = async (/** @type {boolean} */ forced) => {
         if (names.list.length <= NAMES_POLLED_MAX || (forced && !typing) || Date.now() - names.time > NAMES_MS)
@@ -61,29 +97,29 @@ export function streamList(context, { title, noun, nameOf, linkTo, columns, purp
         const found = names.list.filter(
             (stream) => nameOf(stream) !== undefined && contains(nameOf(stream) ?? '', params.search),
         );
-        const shown = found.slice(offsetOf(params), offsetOf(params) + PAGE);
-        const infos = await Promise.allSettled(
-            shown.map((stream) => js.streamInfo(stream, undefined, INFO_TIMEOUT_MS)),
-        );
-        meters = new Map(shown.map((stream) => [stream, meters.get(stream) ?? rateMeter()]));
-        const rows = infos.map((result, i) =>
-            result.status === 'fulfilled'
-                ? {
-                      name: nameOf(shown[i]) ?? '',
-                      info: result.value,
-                      rate: meters.get(shown[i])?.(result.value.state.last_seq),
-                  }
-                : { name: nameOf(shown[i]) ?? '', error: result.reason },
-        );
-        return { total: found.length, rows: rows.filter(({ error }) => !hasCode(error, ERRORS.noStream)) };
+        const offset = offsetOf(params),
+            isWhole = params.sort !== undefined && found.length > PAGE;
+        const results = await (isWhole ? listed(found) : asked(found.slice(offset, offset + PAGE)));
+        if (results[0]?.isFresh)
+            rates = ratesOf(results.flatMap(({ stream, info }) => (info ? [[stream, info.state.last_seq]] : [])));
+        const rows = results.map(({ stream, info, error }) => ({
+            name: nameOf(stream) ?? '',
+            info: info && { ...info, rate: rates.get(stream) },
+            error,
+        }));
+        return {
+            total: found.length,
+            skip: isWhole ? offset : 0,
+            rows: rows.filter(({ error }) => !hasCode(error, ERRORS.noStream)),
+        };
     };
 
     /** @type {(data: Awaited<ReturnType<typeof load>>) => Child} */
-    const draw = ({ total, rows }) => {
+    const draw = ({ total, skip, rows }) => {
         if (total === 0)
             return params.search
                 ? empty('Nothing matches', `No ${noun} has "${params.search}" in its name.`)
-                : empty(`No ${noun}s yet`, purpose, button(`Create the first ${noun}`, create, 'primary'));
+                : empty(`No ${noun}s yet`, purpose, mayCreate && button(`Create the first ${noun}`, create, 'primary'));
         const denied = rows.find(({ error }) => error instanceof PermissionError);
         return [
             denied && explain(denied.error),
@@ -100,17 +136,21 @@ export function streamList(context, { title, noun, nameOf, linkTo, columns, purp
                                     row.error.message,
                                 ),
                         ],
+                        '',
+                        (row) => row.name,
                     ],
                     ...columns.map(
-                        ([label, cell, style]) =>
-                            /** @type {[string, (row: typeof rows[0]) => Child, Column[2]]} */ ([
+                        ([label, cell, style, key]) =>
+                            /** @type {import('../ui/table.js').Column<typeof rows[0]>} */ ([
                                 label,
-                                ({ info, rate }) => info && cell(info, rate),
+                                ({ info }) => info && cell(info),
                                 style,
+                                key && (({ info }) => info && key(info)),
                             ]),
                     ),
                 ],
                 rows,
+                { params, id: (row) => row.name, cut: (sorted) => sorted.slice(skip, skip + PAGE) },
             ),
             pager(offsetOf(params), total),
         ];
@@ -133,7 +173,7 @@ export function streamList(context, { title, noun, nameOf, linkTo, columns, purp
         refresh();
     });
     return [
-        heading([], title, undefined, search, button(`New ${noun}`, create, 'primary')),
+        heading([], title, undefined, search, mayCreate && button(`New ${noun}`, create, 'primary')),
         card(panel(context, load, draw, { failed })),
     ];
 }
@@ -166,10 +206,10 @@ export const streamsView = (context) =>
             ['Subjects', (s) => name(h('code', 'plain', subjectsOf(s)), subjectsOf(s)), 'wide'],
             ['Retention', (s) => RETENTIONS[s.config.retention]],
             ...placeColumns(context),
-            ['Consumers', (s) => count(s.state.consumer_count), 'n'],
-            ['Messages', (s) => count(s.state.messages), 'n'],
-            ['Size', (s) => size(s.state.bytes), 'n'],
-            ['Rate', (_, rate) => (rate === undefined ? undefined : `${count(rate)}/s`), 'n'],
-            ['Last message', (s) => when(s.state.last_ts), 'n'],
+            ['Consumers', (s) => count(s.state.consumer_count), 'n', (s) => s.state.consumer_count],
+            ['Messages', (s) => count(s.state.messages), 'n', (s) => s.state.messages],
+            ['Size', (s) => size(s.state.bytes), 'n', (s) => s.state.bytes],
+            ['Rate', (s) => rateText(s.rate), 'n', (s) => s.rate],
+            ['Last message', (s) => when(s.state.last_ts), 'n', (s) => timeKey(s.state.last_ts)],
         ],
     });

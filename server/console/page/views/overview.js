@@ -1,0 +1,287 @@
+// The first page: the account's problems, its usage, and its busiest streams and connections. A part that the user may
+// not see is left out.
+import { PermissionError } from '../nats/connection.js';
+import { mapSome } from '../nats/jetstream.js';
+import { userInfo } from '../nats/rights.js';
+import { consumerSurvey } from '../nats/survey.js';
+import { decode, encode } from '../text/bytes.js';
+import { parseObject } from '../text/json.js';
+import { count, exact, plural, size } from '../text/units.js';
+import { address, link } from '../ui/address.js';
+import { rateMeters } from '../ui/chart.js';
+import { h } from '../ui/dom.js';
+import { panel } from '../ui/panel.js';
+import { table } from '../ui/table.js';
+import { badge, button, card, empty, head, heading, linkButton, name, notice, prose, tiles } from '../ui/widgets.js';
+import { deadLetterFilter, deadLetterSubject, problemsOf, surveyGaps } from './consumers.js';
+import { createStream } from './stream_changes.js';
+import { rateText } from './streams.js';
+
+const ROWS = 8;
+const PROBLEMS_MAX = 20;
+const CONNECTIONS_MAX = 256; // of each server
+const FILTERS_MAX = 20;
+const SUBJECTS_MAX = 10000;
+const CONNECTIONS = '$SYS.REQ.ACCOUNT.PING.CONNZ';
+
+/** @typedef {import('../nats/survey.js').Findings} Findings */
+
+/**
+ * Lists the problems. A consumer's come with its info, from whichever server leads it. The others are those of the
+ * console's own server, which names them only to a user without restrictions.
+ * @type {(found: Findings, user: UserInfo | undefined) => Child}
+ */
+function problemList({ consumers, infos, missing, done }, user) {
+    /** @type {(label: string, kind: import('../ui/widgets.js').Kind, text: Child, advice: string, open?: Child) => HTMLElement} */
+    const line = (label, kind, text, advice, open) =>
+        h('li', '', h('div', '', badge(label, kind)), h('div', '', text, h('small', 'soft', prose(advice))), open);
+    const reported = user?.midge_problems ?? [],
+        ofConsumers = consumers.flatMap((c) => problemsOf(c).map((p) => ({ c, p })));
+    const named = new Set(reported.flatMap((p) => p.items.map((item) => item.stream)));
+    const lost = [
+        ...missing,
+        ...infos.filter(({ cluster }) => cluster?.name && !cluster.leader).map(({ config }) => config.name),
+    ];
+    const lines = [
+        ...lost
+            .filter((stream) => !named.has(stream))
+            .map((stream) =>
+                line(
+                    'no leader',
+                    'error',
+                    ['The stream ', link(stream, 'stream', { stream }), ' has no leader, or is offline.'],
+                    'Bring back its servers.',
+                ),
+            ),
+        ...reported
+            .filter((p) => !ofConsumers.some((known) => known.p.name === p.name))
+            .map(({ items: [item], ...p }) =>
+                line(
+                    p.name.replaceAll('_', ' '),
+                    p.severity,
+                    prose(p.text),
+                    p.advice,
+                    item?.stream &&
+                        linkButton(
+                            'Open',
+                            address(item.consumer ? 'consumer' : 'stream', {
+                                stream: item.stream,
+                                consumer: item.consumer,
+                            }),
+                        ),
+                ),
+            ),
+        ...ofConsumers.map(({ c, p }) => {
+            const params = { stream: c.stream_name, consumer: c.name };
+            return line(
+                p.label,
+                p.severity,
+                [
+                    link(`${c.stream_name} / ${c.name}`, 'consumer', params),
+                    ` ${p.text}`,
+                    p.detail && ` (${p.detail})`,
+                    '.',
+                ],
+                p.advice,
+                linkButton('Open', address('consumer', params)),
+            );
+        }),
+    ];
+    if (lines.length === 0) {
+        return (
+            done &&
+            notice(
+                'good',
+                h('b', '', 'No problems found. '),
+                user?.midge_problems === undefined &&
+                    'This covers the consumers and the leaders of streams. The dashboard knows more.',
+            )
+        );
+    }
+    return card(
+        head('Problems', h('span', 'soft', plural(lines.length, 'problem'))),
+        h('ul', 'problems', lines.slice(0, PROBLEMS_MAX)),
+        lines.length > PROBLEMS_MAX && link('All consumers, with problems first', 'consumers'),
+    );
+}
+
+/**
+ * Counts the messages on the consumers' dead-letter subjects. Returns undefined if that is not cheap or not allowed.
+ * @type {(context: Context, consumers: ConsumerInfo[]) => Promise<number | undefined>}
+ */
+async function countDeadLetters({ js }, consumers) {
+    const filters = [...new Set(consumers.filter(deadLetterSubject).map(deadLetterFilter))];
+    if (filters.length === 0 || filters.length > FILTERS_MAX) return undefined;
+    /** @type {Map<string, number>} by subject, because filters can overlap */
+    const counts = new Map();
+    let isWhole = true;
+    await mapSome(filters, async (filter) => {
+        for (const stream of await js.streamNames(filter)) {
+            isWhole &&= ((await js.streamInfo(stream)).state.num_subjects ?? 0) <= SUBJECTS_MAX;
+            const subjects = isWhole && (await js.streamInfo(stream, { subjects_filter: filter })).state.subjects;
+            Object.entries(subjects || {}).forEach(([subject, n]) => counts.set(subject, n));
+        }
+    }).catch(() => (isWhole = false));
+    return isWhole ? [...counts.values()].reduce((sum, n) => sum + n, 0) : undefined;
+}
+
+/** @type {(used: number, limit: number | undefined, format: (n: number) => string) => Child} */
+const usage = (used, limit = -1, format) => [
+    format(used),
+    limit > 0 && [
+        h('small', 'soft', ` of ${format(limit)}`),
+        h('meter', { value: used / limit, high: 0.9, 'aria-label': 'Share of the limit' }),
+    ],
+];
+
+/** @type {(found: Findings, account: Config | undefined, letters: number | undefined) => Child} */
+function usageTiles({ infos, total }, account, letters) {
+    /** @type {(of: (info: StreamInfo) => number) => number} */
+    const sum = (of) => infos.reduce((all, info) => all + of(info), 0);
+    const stored = (/** @type {string} */ kind) =>
+        sum(({ config, state }) => (config.storage === kind ? state.bytes : 0));
+    const limits = account?.limits ?? {};
+    return tiles([
+        ['Streams and buckets', usage(total, limits.max_streams, exact)],
+        ['Consumers', exact(account?.consumers ?? sum(({ state }) => state.consumer_count))],
+        ['Messages', count(sum(({ state }) => state.messages))],
+        ['File storage', usage(account?.storage ?? stored('file'), limits.max_storage, size)],
+        ['Memory storage', usage(account?.memory ?? stored('memory'), limits.max_memory, size)],
+        [
+            'Dead letters',
+            letters === undefined ? undefined : link(exact(letters), 'dead-letters'),
+            Boolean(letters) && 'warning',
+        ],
+    ]);
+}
+
+/** @type {(context: Context) => Child} */
+function jetStream(context) {
+    const { nc, js, params } = context,
+        survey = consumerSurvey(context),
+        ratesOf = rateMeters();
+    /** @type {{ found: Findings, rates: Map<string, number | undefined> } | undefined} as of the last complete survey */
+    let measured;
+    const load = async () => {
+        const found = await survey();
+        if (found.done && measured?.found !== found)
+            measured = { found, rates: ratesOf(found.infos.map(({ config, state }) => [config.name, state.last_seq])) };
+        const [user, account, letters] = await Promise.all([
+            nc.user && js.isLocal ? userInfo(nc) : undefined,
+            js.may('INFO') ? js.call('INFO').catch(() => undefined) : undefined,
+            countDeadLetters(context, found.consumers),
+        ]);
+        return { found, user, account, letters };
+    };
+    /** @type {(found: Findings) => Child} */
+    const busiest = ({ infos, consumers, done }) => {
+        const byStream = Map.groupBy(consumers, (c) => c.stream_name);
+        const rows = infos
+            .filter(({ config }) => !config.name.startsWith('$MQTT_'))
+            .map(({ config: { name: stream }, state }) => ({
+                stream,
+                state,
+                rate: measured?.rates.get(stream),
+                backlog: byStream
+                    .get(stream)
+                    ?.reduce((most, c) => Math.max(most, c.num_pending + c.num_ack_pending), 0),
+            }))
+            .sort((a, b) => b.state.messages - a.state.messages);
+        if (rows.length === 0) {
+            return (
+                done &&
+                empty(
+                    'No streams yet',
+                    'A stream stores the messages of some subjects.',
+                    js.may('STREAM.CREATE.*') &&
+                        button('Create the first stream', () => createStream(context), 'primary'),
+                )
+            );
+        }
+        return table(
+            [
+                ['Stream', ({ stream }) => name(link(stream, 'stream', { stream }), stream)],
+                ['Rate', (s) => rateText(s.rate), 'n', (s) => s.rate],
+                ['Messages', (s) => count(s.state.messages), 'n', (s) => s.state.messages],
+                ['Size', (s) => size(s.state.bytes), 'n', (s) => s.state.bytes],
+                [
+                    'Largest backlog',
+                    (s) => (s.backlog === undefined ? undefined : count(s.backlog)),
+                    'n',
+                    (s) => s.backlog,
+                ],
+            ],
+            rows,
+            { params, order: '-Rate', cut: (all) => all.slice(0, ROWS) },
+        );
+    };
+    return panel(
+        context,
+        load,
+        ({ found, user, account, letters }) => [
+            problemList(found, user),
+            surveyGaps(found),
+            usageTiles(found, account, letters),
+            card(head('Busiest streams', link('All streams', 'streams')), busiest(found)),
+        ],
+        { partial: ({ found }) => !found.done },
+    );
+}
+
+/** @type {(context: Context) => Child} */
+function connections(context) {
+    const { nc, params } = context,
+        meters = { in_msgs: rateMeters(), out_msgs: rateMeters() };
+    const load = async () => {
+        const replies = await nc.gather(CONNECTIONS, encode(`{"limit":${CONNECTIONS_MAX},"sort":"last"}`));
+        const servers = replies.map(({ data }) => parseObject(decode(data)) ?? {});
+        /** @type {Config[]} */
+        const all = servers.flatMap(({ server, data }) =>
+            (data?.connections ?? []).map((/** @type {Config} */ c) => ({
+                ...c,
+                server: server.name,
+                id: `${server.id} ${c.cid}`,
+            })),
+        );
+        const [sent, received] = Object.entries(meters).map(([key, ratesOf]) =>
+            ratesOf(all.map((c) => [c.id, c[key]])),
+        );
+        const rows = all.map((c) => ({ c, sent: sent.get(c.id), received: received.get(c.id) }));
+        rows.sort((a, b) => (b.sent ?? 0) + (b.received ?? 0) - (a.sent ?? 0) - (a.received ?? 0));
+        return { rows, total: servers.reduce((sum, { data }) => sum + (data?.total ?? 0), 0) };
+    };
+    /** @param {unknown} error A server without a system account has nothing that replies. */
+    const failed = (error) =>
+        h(
+            'p',
+            'soft',
+            error instanceof PermissionError
+                ? ['Connections are shown to users who may publish to ', h('code', '', CONNECTIONS), '.']
+                : 'The server does not list the connections.',
+        );
+    if (!nc.may(CONNECTIONS)) return failed(new PermissionError('publish', CONNECTIONS));
+    return panel(
+        context,
+        load,
+        ({ rows, total }) =>
+            card(
+                head('Busiest connections', h('span', 'soft', `${plural(total, 'connection')} in all`)),
+                table(
+                    [
+                        ['Client', ({ c }) => name(c.name || c.mqtt_client || `#${c.cid}`, c.name)],
+                        ['Address', ({ c }) => `${c.ip}:${c.port}${nc.info.cluster ? ` at ${c.server}` : ''}`, 'wide'],
+                        ['Sends', (row) => rateText(row.sent), 'n', (row) => row.sent],
+                        ['Receives', (row) => rateText(row.received), 'n', (row) => row.received],
+                        ['Subscriptions', ({ c }) => count(c.subscriptions), 'n', ({ c }) => c.subscriptions],
+                        ['Pending', ({ c }) => size(c.pending_bytes), 'n', ({ c }) => c.pending_bytes],
+                    ],
+                    rows,
+                    { params, param: 'clients', id: ({ c }) => c.id, cut: (all) => all.slice(0, ROWS) },
+                ),
+            ),
+        { failed },
+    );
+}
+
+/** @type {View} */
+export const overviewView = (context) => [heading([], 'Overview', undefined), jetStream(context), connections(context)];
