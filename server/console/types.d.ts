@@ -115,6 +115,8 @@ interface ConsumerInfo {
     midge_problems?: (Problem & { detail: string; since: string })[];
     midge_stuck?: { stream_seq: Int; deliveries: number; since: string };
     ts?: string;
+    /** The console adds the number of messages on its dead-letter subject. */
+    letters?: number;
     midge_warnings?: string[];
     midge_blocked_keys?: BlockedKey[];
     midge_ordering?: { blocked_keys: number; look_ahead_full: boolean };

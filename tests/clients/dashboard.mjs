@@ -95,7 +95,7 @@ async function browse(tab) {
 async function watchFailures(tab, peers) {
     await click(tab, 'Overview', 'nav');
     await peers[2].stop('SIGKILL');
-    await sees(tab, '#banner.error', /Server s2 is offline.*1 stream is offline: .*SOLO.*1 stream has a replica that is offline or behind: .*ORDERS/);
+    await sees(tab, '#banner.error', /Server s2 is offline.*1 stream is offline: APP > SOLO.*1 stream has a replica that is offline or behind: APP > ORDERS/);
     await rows(tab, (r) => assert.deepEqual(r.map((s) => s.State), ['ok', 'ok', 'offline']));
     await inspect(tab, 'dead-server');
     await click(tab, 's1');

@@ -102,7 +102,8 @@ function otherAccount({ nc, params: { account } }) {
         notice(
             'warning',
             h('b', '', 'Another account. '),
-            `This link is for the account ${account}, but you are signed in to ${nc.user?.account_name ?? own}. Sign in as one of its users.`,
+            `This link is for the account ${account}, but you are signed in to ${nc.user?.account_name ?? own}. `,
+            'Sign in as one of its users.',
         )
     );
 }

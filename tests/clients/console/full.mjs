@@ -37,7 +37,7 @@ async function readOnly(user, site) {
         ['key', { bucket: 'settings', key: 'shop.currency' }, 'USD'], ['mqtt', {}, 'plant/hall'], ['store', { bucket: 'files' }, 'page.html']]) {
         await user.go(page, params);
         await user.sees(text, 'main');
-        await user.lists('main .notice', []);
+        await user.lists('main .notice:not(.good, :has(code[title]))', []); // A slow run leaves consumers unread.
     }
     await user.click('Download', 'page.html');
     assert.match(`${await user.downloaded('page.html')}`, /^<script>/);

@@ -167,6 +167,8 @@ async function theKeyEditorIsCareful(user, { nc, run }) {
 
 async function listsSort(user, { nc }) {
     await Promise.all(Array.from({ length: 30 }, (_, i) => api(nc, `STREAM.CREATE.A${i}`, { name: `A${i}`, storage: 'memory' })));
+    await user.go('stream', { stream: 'GONE' });
+    await user.sees('GONE', 'h1');
     await user.click('Streams');
     await user.click('Size');
     await user.sees(/^ORDERS\nDEAD\nPAYMENTS\n/, 'td:first-child');
@@ -198,7 +200,7 @@ async function aWorkerIsFreed(user, { peer, run, monitor, paid }) {
     await user.sees(/\/s/, 'tbody');
     await user.inspect('overview');
     await user.click('Consumers');
-    await user.lists('td.state', ['stalled', 'up to date']);
+    await user.lists('td.state', ['stalled', 'has dead letters']);
     await user.inspect('consumers-stalled');
     await user.click('billing');
     await user.sees(/Message 2 on.*Delivered \d+ times without an ack. It has been redelivered since 20.* ago/s, 'main');
@@ -220,7 +222,7 @@ async function aWorkerIsFreed(user, { peer, run, monitor, paid }) {
     assert.match(await run('midge stream get DEAD --last-for dead.billing'), /given up in the console.*ORD-000004/s);
 }
 
-expectWarnings({ '*': [PLAINTEXT, PLAIN_ERASE, /set hardening\.check_targets/, /^Problem consumer_stalled:/] });
+expectWarnings({ '*': [PLAINTEXT, PLAIN_ERASE, /set hardening\.check_targets/, /^Problem (consumer_stalled|stream_slow):/] });
 
 await runAll({
     mending: withUser(async (user) => {

@@ -13,6 +13,7 @@
  *   consumer_instance.c  its store                   stored_consumers.c    those of a start or a backup
  *   early_pulls.c        pulls ahead of interest     kept_states.c         states of a reopened replica
  *   confirm.c            replies after an fsync      hosted_dead_letter.c  dead letters and redrives
+ *   verdict.c            its problems, for its info
  *
  * Owner thread: the stream's loop. */
 #ifndef JETSTREAM_NODE_HOSTED_CONSUMER_H

@@ -102,7 +102,8 @@ export class JetStream {
 
     /** @param {string} endpoint Returns false if the user is known to lack the right to call it. */
     may(endpoint) {
-        return this.#nc.may(this.subject(endpoint));
+        // The server checks its own domain's subjects after it has mapped them to the plain ones.
+        return this.#nc.may(this.subject(endpoint)) || (this.isLocal && this.#nc.may(`$JS.API.${endpoint}`));
     }
 
     /** Whether this is the server's own JetStream. The ack subjects of another domain may mean other consumers here. */

@@ -21,15 +21,16 @@ const versionOf = ({ created, state }) => `${created} ${state.last_seq} ${state.
  * @param {Context} context
  * @param {string} stream
  * @param {object} how
+ * @param {string} [how.name] tells the searches of one view and stream apart
  * @param {() => string} how.query changes when the user asks for something else
  * @param {(info: StreamInfo) => Promise<Result>} how.begin
  * @param {() => boolean} [how.holds] While it is true, the search is not repeated, and only deletions are shown.
  * @returns {(forced: boolean) => Promise<Result & { info: StreamInfo, latest: StreamInfo, isOld: boolean }>}
  */
-export function searchLoader({ js, signal }, stream, { query, begin, holds }) {
+export function searchLoader({ js, signal }, stream, { name = '', query, begin, holds }) {
     /** @typedef {Result & { info: StreamInfo, query: string, ended: Promise<unknown> }} Run */
     /** @type {{ shown?: Run, next?: Run, interrupted?: boolean, restsUntil: number }} */
-    const state = remembered(`search ${stream}`, () => ({ restsUntil: 0 }));
+    const state = remembered(`search ${stream} ${name}`, () => ({ restsUntil: 0 }));
     if (state.interrupted) state.shown?.search.run(signal);
     state.next = undefined;
     signal.addEventListener('abort', () => (state.interrupted = state.shown?.search.state === 'running'));

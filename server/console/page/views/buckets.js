@@ -61,7 +61,8 @@ const prefixOf = ({ config: { name: own, mirror } }) =>
     `$KV.${(mirror?.name.startsWith('KV_') && !mirror.subject_transforms ? mirror.name : own).slice(3)}.`;
 
 /** @type {(context: Context, bucket: string, key?: string) => boolean} Without a key, it asks about any key. */
-const mayWrite = ({ nc, js }, bucket, key = '>') => nc.may(js.keySubject(`$KV.${bucket}.${key}`));
+const mayWrite = ({ nc, js }, bucket, key = '>') =>
+    [`$KV.${bucket}.${key}`, js.keySubject(`$KV.${bucket}.${key}`)].some((subject) => nc.may(subject));
 
 /** @type {(m: StoredMessage) => Child} */
 const revisionLine = (m) =>

@@ -31,7 +31,7 @@ import {
     resumeConsumer,
     settle,
 } from './consumer_changes.js';
-import { deadLetterSubject, filtersOf, problemsOf, stateOf } from './consumers.js';
+import { countDeadLetters, deadLetterSubject, filtersOf, problemsOf, stateOf } from './consumers.js';
 import { blockedKeys } from './dead_letter_changes.js';
 import { configCard } from './stream.js';
 
@@ -148,7 +148,7 @@ export function consumerView(context) {
     const oldest = oldestMessage(context, stream, consumer);
     return panel(
         context,
-        () => js.consumerInfo(stream, consumer),
+        async () => (await countDeadLetters(context, [await js.consumerInfo(stream, consumer)])).consumers[0],
         (c) => [
             heading(
                 parents(),
@@ -188,6 +188,11 @@ export function consumerView(context) {
                 ['Redelivered', exact(c.num_redelivered), c.num_redelivered > 0 && 'warning'],
                 ['Waiting pulls', c.config.deliver_subject ? undefined : exact(c.num_waiting)],
                 ['Acknowledged up to', `${c.ack_floor.stream_seq}`],
+                [
+                    'Dead letters',
+                    c.letters === undefined ? undefined : exact(c.letters),
+                    Boolean(c.letters) && 'warning',
+                ],
                 ['Last delivery', when(c.delivered.last_active) ?? '–'],
             ]),
             oldest,

@@ -1,4 +1,5 @@
 // The list of consumers.
+import { mapSome } from '../nats/jetstream.js';
 import { consumerSurvey } from '../nats/survey.js';
 import { count, exact, plural } from '../text/units.js';
 import { address, link } from '../ui/address.js';
@@ -19,6 +20,9 @@ import {
     searchField,
     when,
 } from '../ui/widgets.js';
+
+const FILTERS_MAX = 20;
+const SUBJECTS_MAX = 10000;
 
 /** The dashboard's words for the server's problems of a consumer, the gravest first (server/monitor/dashboard.html). */
 const LABELS = new Map([
@@ -48,6 +52,7 @@ export function stateOf(c) {
     if (c.paused) return ['paused', 'note'];
     if (c.midge_stuck) return ['redelivering', 'note'];
     if (c.midge_dead_letter?.held) return ['holds messages', 'note'];
+    if (c.letters) return ['has dead letters', 'note'];
     if (c.num_redelivered > c.num_ack_pending && deadLetterSubject(c) === undefined)
         return ['gave up messages', 'note'];
     return c.num_pending + c.num_ack_pending > 0 ? ['has work', 'note'] : ['up to date', 'good'];
@@ -64,6 +69,33 @@ export const deadLetterFilter = (c) => (deadLetterSubject(c) ?? '').replace(/\{\
 
 /** @type {(c: ConsumerInfo) => string | undefined} */
 export const deadLetterSubject = (c) => c.config.metadata?.['midge.dead_letter'];
+
+/**
+ * Counts the messages on the consumers' dead-letter subjects, and returns the consumers with their `letters`. The counts
+ * are left out if they are not cheap or not allowed.
+ * @type {(context: Context, consumers: ConsumerInfo[]) => Promise<{ consumers: ConsumerInfo[], total?: number }>}
+ */
+export async function countDeadLetters({ js }, consumers) {
+    const filters = [...new Set(consumers.filter(deadLetterSubject).map(deadLetterFilter))];
+    /** @type {(filter: string) => Promise<[subject: string, messages: number][]>} */
+    const subjectsOf = async (filter) => {
+        const lists = await mapSome(await js.streamNames(filter), async (stream) => {
+            const { num_subjects: subjects = 0 } = (await js.streamInfo(stream)).state;
+            if (subjects > SUBJECTS_MAX) throw new RangeError(`${stream} has too many subjects to count them.`);
+            return Object.entries((await js.streamInfo(stream, { subjects_filter: filter })).state.subjects ?? {});
+        });
+        return lists.flat();
+    };
+    const isCheap = filters.length > 0 && filters.length <= FILTERS_MAX && js.may('STREAM.NAMES');
+    const counts = isCheap && (await mapSome(filters, subjectsOf).catch(() => undefined));
+    if (!counts) return { consumers };
+    /** @type {(list?: Iterable<[string, number]>) => number | undefined} */
+    const sum = (list) => list && [...list].reduce((all, [, n]) => all + n, 0);
+    return {
+        consumers: consumers.map((c) => ({ ...c, letters: sum(counts[filters.indexOf(deadLetterFilter(c))]) })),
+        total: sum(new Map(counts.flat())), // Filters can overlap.
+    };
+}
 
 /** @type {(c: ConsumerInfo) => string[]} */
 export const filtersOf = ({ config }) =>
@@ -89,8 +121,13 @@ export const consumerTable = (params, consumers, skip, order) =>
             [
                 'Dead letters',
                 (c) =>
-                    deadLetterSubject(c) && link('Show', 'dead-letters', { stream: c.stream_name, consumer: c.name }),
+                    deadLetterSubject(c) &&
+                    link(c.letters === undefined ? 'Show' : count(c.letters), 'dead-letters', {
+                        stream: c.stream_name,
+                        consumer: c.name,
+                    }),
                 'n',
+                (c) => c.letters,
             ],
             ['Last delivery', (c) => when(c.delivered.last_active), 'n', (c) => timeKey(c.delivered.last_active)],
         ],
@@ -113,13 +150,18 @@ export const surveyGaps = ({ streams, total, done, denied }) => [
 
 /** @type {View} */
 export function consumersView(context) {
-    const { params } = context;
+    const { params } = context,
+        survey = consumerSurvey(context);
+    const load = async () => {
+        const found = await survey();
+        return { ...found, consumers: (await countDeadLetters(context, found.consumers)).consumers };
+    };
     return [
         heading([], 'Consumers', undefined, searchField(params, 'Search', refresh)),
         card(
             panel(
                 context,
-                consumerSurvey(context),
+                load,
                 (found) => {
                     const rows = found.consumers.filter((c) => contains(`${c.stream_name} ${c.name}`, params.search));
                     const none = params.search

@@ -103,7 +103,8 @@ function report({ redriven, skipped, left, reason }) {
     if (left > 0)
         throw new Error(`${plural(left, 'dead letter')} cannot be redriven: ${reason}. Redriven: ${redriven}.`);
     if (redriven + skipped === 0) throw new Error('There was nothing to redrive.');
-    return `Redrove ${plural(redriven, 'dead letter')}${skipped > 0 ? `, and deleted ${exact(skipped)} that a worker had finished after all` : ''}`;
+    const late = skipped > 0 ? `, and deleted ${exact(skipped)} that a worker had finished after all` : '';
+    return `Redrove ${plural(redriven, 'dead letter')}${late}`;
 }
 
 /** @type {(letter: DeadLetter) => string} */

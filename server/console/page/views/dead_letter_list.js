@@ -72,7 +72,8 @@ export function lettersIn(context, storedIn, filter) {
     list.element.classList.add('letters');
 
     const find = searchLoader(context, storedIn, {
-        query: () => `${filter} ${params.search ?? ''}`,
+        name: filter,
+        query: () => params.search ?? '',
         async begin(info) {
             const matches = matcher({ search: params.search?.trim() }),
                 seen = { letters: 0 };
@@ -202,7 +203,7 @@ export function lettersIn(context, storedIn, filter) {
                                 ? empty('No dead letters', 'No failed message is waiting here.')
                                 : empty(
                                       'Nothing matches',
-                                      `None of the ${plural(seen.letters, 'dead letter')} here has that ${params.reason ? 'reason' : 'text'}.`,
+                                      `None of the ${plural(seen.letters, 'dead letter')} here matches.`,
                                       clear,
                                   ))
                         );

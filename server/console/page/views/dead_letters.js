@@ -21,7 +21,16 @@ import {
     pager,
     searchField,
 } from '../ui/widgets.js';
-import { calmOf, consumerLink, deadLetterFilter, deadLetterSubject, idOf, stateOf, surveyGaps } from './consumers.js';
+import {
+    calmOf,
+    consumerLink,
+    countDeadLetters,
+    deadLetterFilter,
+    deadLetterSubject,
+    idOf,
+    stateOf,
+    surveyGaps,
+} from './consumers.js';
 import { blockedKeys, mayRedrive, mayRelease, redriveAll, release } from './dead_letter_changes.js';
 import { lettersIn } from './dead_letter_list.js';
 
@@ -56,7 +65,7 @@ export function deadLettersView(context) {
         const targets = new Map(
             await mapSome(filters, async (filter) => /** @type {const} */ ([filter, await js.streamNames(filter)])),
         );
-        return { found, total: all.length, consumers, targets };
+        return { found, total: all.length, consumers: (await countDeadLetters(context, consumers)).consumers, targets };
     };
 
     /** @type {(targets: Map<string, string[]>) => HTMLElement[]} */

@@ -1,7 +1,6 @@
 // The first page: the account's problems, its usage, and its busiest streams and connections. A part that the user may
 // not see is left out.
 import { PermissionError } from '../nats/connection.js';
-import { mapSome } from '../nats/jetstream.js';
 import { userInfo } from '../nats/rights.js';
 import { consumerSurvey } from '../nats/survey.js';
 import { decode, encode } from '../text/bytes.js';
@@ -13,15 +12,14 @@ import { h } from '../ui/dom.js';
 import { panel } from '../ui/panel.js';
 import { table } from '../ui/table.js';
 import { badge, button, card, empty, head, heading, linkButton, name, notice, prose, tiles } from '../ui/widgets.js';
-import { deadLetterFilter, deadLetterSubject, problemsOf, surveyGaps } from './consumers.js';
+import { countDeadLetters, problemsOf, surveyGaps } from './consumers.js';
 import { createStream } from './stream_changes.js';
 import { rateText } from './streams.js';
 
 const ROWS = 8;
 const PROBLEMS_MAX = 20;
 const CONNECTIONS_MAX = 256; // of each server
-const FILTERS_MAX = 20;
-const SUBJECTS_MAX = 10000;
+
 const CONNECTIONS = '$SYS.REQ.ACCOUNT.PING.CONNZ';
 
 /** @typedef {import('../nats/survey.js').Findings} Findings */
@@ -105,26 +103,6 @@ function problemList({ consumers, infos, missing, done }, user) {
     );
 }
 
-/**
- * Counts the messages on the consumers' dead-letter subjects. Returns undefined if that is not cheap or not allowed.
- * @type {(context: Context, consumers: ConsumerInfo[]) => Promise<number | undefined>}
- */
-async function countDeadLetters({ js }, consumers) {
-    const filters = [...new Set(consumers.filter(deadLetterSubject).map(deadLetterFilter))];
-    if (filters.length === 0 || filters.length > FILTERS_MAX) return undefined;
-    /** @type {Map<string, number>} by subject, because filters can overlap */
-    const counts = new Map();
-    let isWhole = true;
-    await mapSome(filters, async (filter) => {
-        for (const stream of await js.streamNames(filter)) {
-            isWhole &&= ((await js.streamInfo(stream)).state.num_subjects ?? 0) <= SUBJECTS_MAX;
-            const subjects = isWhole && (await js.streamInfo(stream, { subjects_filter: filter })).state.subjects;
-            Object.entries(subjects || {}).forEach(([subject, n]) => counts.set(subject, n));
-        }
-    }).catch(() => (isWhole = false));
-    return isWhole ? [...counts.values()].reduce((sum, n) => sum + n, 0) : undefined;
-}
-
 /** @type {(used: number, limit: number | undefined, format: (n: number) => string) => Child} */
 const usage = (used, limit = -1, format) => [
     format(used),
@@ -171,7 +149,7 @@ function jetStream(context) {
             js.may('INFO') ? js.call('INFO').catch(() => undefined) : undefined,
             countDeadLetters(context, found.consumers),
         ]);
-        return { found, user, account, letters };
+        return { found, user, account, letters: letters.total };
     };
     /** @type {(found: Findings) => Child} */
     const busiest = ({ infos, consumers, done }) => {

@@ -30,7 +30,7 @@ import {
     when,
 } from '../ui/widgets.js';
 import { createConsumer } from './consumer_changes.js';
-import { consumerTable } from './consumers.js';
+import { consumerTable, countDeadLetters } from './consumers.js';
 import { messageBrowser } from './messages.js';
 import { publishAction } from './publish.js';
 import { deleteStream, editStream, purgeStream, RETENTIONS, STREAM_SETTINGS } from './stream_changes.js';
@@ -108,13 +108,17 @@ function consumersTab(context, stream) {
         endpoint = `CONSUMER.LIST.${stream}`;
     // Only a sorted list needs all pages.
     const load = async () => {
-        if (params.sort === undefined) return js.call(endpoint, { offset: offsetOf(params) });
-        const consumers = await js.list(endpoint, 'consumers');
-        return { consumers, total: consumers.length, skip: offsetOf(params) };
+        const offset = offsetOf(params),
+            isWhole = params.sort !== undefined;
+        const reply = isWhole
+            ? { consumers: await js.list(endpoint, 'consumers') }
+            : await js.call(endpoint, { offset });
+        const { consumers } = await countDeadLetters(context, reply.consumers ?? []);
+        return { consumers, total: reply.total ?? consumers.length, skip: isWhole ? offset : 0 };
     };
     return card(
         head('Consumers', mayCreate && button('New consumer', create)),
-        panel(context, load, ({ consumers, total, skip = 0 }) =>
+        panel(context, load, ({ consumers, total, skip }) =>
             total === 0
                 ? empty(
                       'No consumers yet',
