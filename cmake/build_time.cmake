@@ -24,7 +24,7 @@ set(MIDGE_COLD_SOURCES
     "runtime/mqtt/.*/(convert|login|migrate|reaper|restore|takeover|will)"
     "runtime/net/tls_(context|error|name|staple|verify)\\.c"
     "runtime/store/backup_"
-    "runtime/store/file/(inventory_check|loss_record|repair)"
+    "runtime/store/file/.*/(inventory_check|loss_record|repair)"
     "runtime/tier/(census|claim|reaper|standing)\\.c"
     "runtime/websocket/(handshake|upgrade)\\.c")
 

@@ -5,6 +5,9 @@ Layers. A directory of runtime/ may include headers of its own and of the direct
 The parts of runtime/jetstream, of its node and of runtime/mqtt are ordered in the same way. Nothing includes server/ or
 tests/. All parts of the node and of MQTT may include their INTERFACES to the server, which several parts implement.
 
+The parts of the file store, FILE_STORE, are ordered only among themselves, because store/ and store/file/ call each
+other. Other code may include only those of their headers that do not bring in FILE_STORE_TYPES.
+
 Calls. A file may name only the functions and global objects that its own or a lower layer defines. That covers calls,
 addresses that are passed on, and declarations that avoid an include.
 
@@ -20,7 +23,7 @@ import re
 import sys
 
 # Lowest first. A subdirectory that is not listed belongs to its parent.
-LAYERS = [
+LAYERS = (
     "include", "codec", "base", "net", "interest", "identity", "account", "store", "tier", "raft", "delivery",
     "websocket", "client", "fabric", "jetstream/config", "jetstream/consumer", "jetstream/stream", "jetstream/source",
     "jetstream/mqtt_queues", "jetstream/catalog", "jetstream/api", "jetstream/directory", "jetstream/raft_groups",
@@ -30,7 +33,10 @@ LAYERS = [
     "jetstream/node/requests", "jetstream/node/clustered", "jetstream/node",
     "mqtt/format", "mqtt/core", "mqtt/retained", "mqtt/session", "mqtt/publish", "mqtt/upkeep", "mqtt/connection",
     "mqtt",
-]
+)
+FILE_STORE = (*(f"store/file/{part}" for part in ("state", "load", "query", "write", "change", "recovery")),
+              "store/file")
+FILE_STORE_TYPES = "store/file/state/types.h"
 INCLUDE = re.compile(r'\s*#\s*include\s+["<]([^">]+)[">]')
 PRIVATE = "_private.h"
 INTERFACES = {"jetstream/node/node.h": "jetstream/node/core", "jetstream/node/view.h": "jetstream/node/core",
@@ -46,9 +52,9 @@ USE = re.compile(r"(?<![.\w])(?<!->)(?:\w+(?=\()|js_(?:node|view)_\w+)")
 
 
 @functools.cache
-def layer_of(path: pathlib.Path, runtime: pathlib.Path) -> str | None:
-    """Returns the innermost entry of LAYERS that contains the file, or None."""
-    return next((layer for layer in LAYERS if path.is_relative_to(runtime / layer)), None)
+def layer_of(path: pathlib.Path, runtime: pathlib.Path, order: tuple[str, ...] = LAYERS) -> str | None:
+    """Returns the innermost entry of `order` that contains the file, or None."""
+    return next((layer for layer in order if path.is_relative_to(runtime / layer)), None)
 
 
 @functools.cache
@@ -94,12 +100,12 @@ def code_of(path: pathlib.Path) -> str:
     return NOT_CODE.sub(lambda match: "\n" * match[0].count("\n"), path.read_text())
 
 
-def check_calls(files: list[pathlib.Path], root: pathlib.Path) -> list[str]:
+def check_calls(files: list[pathlib.Path], root: pathlib.Path, order: tuple[str, ...]) -> list[str]:
     """Returns one finding for each line that names a definition of a higher layer. The public headers in include/
     declare the codec's functions, and are skipped."""
     runtime = root / "runtime"
-    layers = {path: LAYERS.index(entry) for path in files
-              if (entry := layer_of(path, runtime)) is not None and entry != "include"}
+    layers = {path: order.index(entry) for path in files
+              if (entry := layer_of(path, runtime, order)) is not None and entry != "include"}
     owners: dict[str, pathlib.Path] = {}  # the lowest file that offers each name
     for path in sorted(layers, key=lambda p: -layers[p]):
         owners |= {name: path for static, name in DEFINITION.findall(code_of(path))
@@ -109,11 +115,33 @@ def check_calls(files: list[pathlib.Path], root: pathlib.Path) -> list[str]:
         own = {name for _, name in DEFINITION.findall(code_of(path))}
         generated = tuple(f"{prefix}_" for prefix in GENERATOR.findall(code_of(path)))
         for number, line in enumerate(code_of(path).splitlines(), 1):
-            findings += [f"{path.relative_to(root)}:{number}: {LAYERS[layer]} may not use {name} of "
+            findings += [f"{path.relative_to(root)}:{number}: {order[layer]} may not use {name} of "
                          f"{owners[name].relative_to(root)}, which is above it"
                          for name in (re.findall(r"\w+", line) if line.startswith("extern ") else USE.findall(line))
                          if name in owners and layers[owners[name]] > layer
                          and name not in own and not name.startswith(generated)]
+    return findings
+
+
+@functools.cache
+def brings_file_store_types(header: pathlib.Path, root: pathlib.Path) -> bool:
+    """Returns whether the header is FILE_STORE_TYPES, or includes it through other headers of the file store."""
+    return header == root / "runtime" / FILE_STORE_TYPES or (
+        header.is_relative_to(root / "runtime" / FILE_STORE[-1])
+        and any(brings_file_store_types(h, root) for _, h in includes(header, root)))
+
+
+def check_file_store(path: pathlib.Path, root: pathlib.Path) -> list[str]:
+    """Returns one finding for each include of a higher part of the file store, or of its inside from outside."""
+    own = layer_of(path, root / "runtime", FILE_STORE)
+    findings = []
+    for number, header in includes(path, root):
+        other = layer_of(header, root / "runtime", FILE_STORE)
+        if own is None and other is not None and brings_file_store_types(header, root):
+            findings.append(f"{path.relative_to(root)}:{number}: {header.relative_to(root)} is inside the file store")
+        elif own is not None and other is not None and FILE_STORE.index(other) > FILE_STORE.index(own):
+            findings.append(f"{path.relative_to(root)}:{number}: {own} may not include {header.relative_to(root)}, "
+                            "which is above it")
     return findings
 
 
@@ -141,7 +169,8 @@ def main() -> int:
     root = pathlib.Path(sys.argv[1] if len(sys.argv) > 1 else ".").resolve()
     runtime, server = (sorted((root / top).rglob("*.[ch]")) for top in ("runtime", "server"))
     findings = [line for path in runtime for line in check_layers(path, root)]
-    findings += check_calls(runtime, root)
+    findings += check_calls(runtime, root, LAYERS) + check_calls(runtime, root, FILE_STORE)
+    findings += [line for path in runtime + server for line in check_file_store(path, root)]
     findings += [line for path in runtime + server for line in check_private(path, root)]
     for line in findings:
         print(line)

@@ -4,7 +4,7 @@
 #include "store/backup_tar.h"
 
 #include "store/consumer_store.h"
-#include "store/file/span.h"
+#include "store/file/load/span.h"
 #include "store/files.h"
 #include "store/meta_file.h"
 #include "store/msg_ttl.h"

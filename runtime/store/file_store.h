@@ -114,4 +114,8 @@ struct file_store_sizing {
 };
 uint64_t file_store_block_size(const struct file_store_sizing *);
 
+/* Returns the invariant of docs/internals/file-store.md that the store violates, or NULL. It visits every
+ * block, and reads no file. A memory store, and one that is closed or has failed, violates none. */
+const char *file_store_violation(struct store *);
+
 #endif

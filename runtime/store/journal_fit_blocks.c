@@ -5,7 +5,7 @@
 #include "store/journal_fit_private.h"
 
 #include "store/consumer/seqmap.h"
-#include "store/file/inventory.h"
+#include "store/file/state/inventory.h"
 #include "store/format/promise_slot.h"
 
 #include <stdio.h>

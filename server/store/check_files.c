@@ -1,6 +1,6 @@
 /* The files of msgs/, each for itself and against index.db. */
 #include "server/store/check.h"
-#include "store/file/salvage.h"
+#include "store/file/load/salvage.h"
 #include "store/format/envelope.h"
 #include "store/format/index_db.h"
 #include "store/format/side_files.h"

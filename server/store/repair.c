@@ -12,7 +12,7 @@
 #include "jetstream/directory/volume.h"
 #include "store/consumer_store.h"
 #include "store/dir_lock.h"
-#include "store/file/inventory.h"
+#include "store/file/state/inventory.h"
 #include "store/format/record.h"
 #include "store/msg_ttl.h"
 #include "store/repair.h"

@@ -20,6 +20,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 TOP = ("cmake", "docs", "examples", "fuzz", "grammar", "runtime", "server", "tests", "tools")
 MAPS = ("runtime/store/file/fs_private.h", "runtime/fabric/leaf/leaf_private.h",
+        *(f"runtime/store/file/{part}/{part}.h" for part in ("state", "load", "query", "write", "change", "recovery")),
         *(f"runtime/jetstream/node/{header}.h" for header in (
             "handler", "clustered/clustered", "requests/requests", "recovery/recovery", "control/control",
             "consumers/hosted_consumer", "replica/replica", "hosted/hosted", "core/node_state")))

@@ -1,8 +1,7 @@
 /* The file store as a whole: opened, closed, destroyed. */
-#include "store/file/block_job.h"
-#include "store/file/summaries.h"
+#include "store/file/fs_private.h"
 
-#include "store/file/notes_private.h"
+#include "store/file/write/notes.h"
 #include "store/meta_file.h"
 #include "store/storage_hold.h"
 
@@ -40,26 +39,6 @@ static void fs_utilization(struct store *s, uint64_t *total, uint64_t *live)
 
 /* ---- meta ---- */
 
-void fs_add_meta(struct file_store *fs, struct storage_edits *edits, slice meta)
-{
-    meta_add_edits(edits, fs->dir, &fs->hash, fs->encrypted ? &fs->meta_key : NULL, fs->host.random,
-                   fs->host.random_ctx, meta);
-}
-
-enum store_rc fs_write_meta(struct file_store *fs, slice meta)
-{
-    BLOCKING_EXEMPT(SYNC_FOR_REQUEST);
-    struct storage_edits edits = {0};
-    enum store_rc rc = fs_sync_now(&fs->base);
-    if (rc != STORE_OK)
-        return rc;
-    fs_add_meta(fs, &edits, meta);
-    rc = fs_edit(fs, &edits);
-    fs->meta_in_doubt = rc != STORE_OK; /* A success has replaced any document that was in doubt. */
-    (void)fs_settle_meta(fs);           /* Maintenance tries again. */
-    return rc;
-}
-
 enum store_rc store_write_meta_later(struct store *s, slice meta)
 {
     struct storage_edits edits = {0};
@@ -70,14 +49,6 @@ enum store_rc store_write_meta_later(struct store *s, slice meta)
         return STORE_CLOSED;
     fs_add_meta(fs, &edits, meta);
     return files_rc(storage_edit_later(fs->host.port, fs->dir, &edits));
-}
-
-enum store_rc fs_settle_meta(struct file_store *fs)
-{
-    BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
-    enum store_rc rc = fs->meta_in_doubt ? files_rc(storage_settle_edits(fs->host.port, fs->dir)) : STORE_OK;
-    fs->meta_in_doubt = rc != STORE_OK;
-    return rc;
 }
 
 static enum store_rc write_meta_plain(struct file_store *fs, slice meta)
@@ -431,6 +402,7 @@ enum store_rc file_store_open(const struct file_store_options *o, struct store *
     struct file_store *fs = calloc(1, sizeof *fs);
     if (fs == NULL)
         return STORE_NO_MEMORY;
+    fs->reload = fs_recover_again;
     fs->base = (struct store){&file_ops, STORE_FILE};
     fs->host = *o->host;
     fs->limits = o->limits;

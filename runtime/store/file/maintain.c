@@ -1,47 +1,14 @@
 /* Background work, a bounded piece a call. */
-#include "store/file/block_job.h"
-#include "store/file/summaries.h"
-#include "store/file/notes_private.h"
+#include "store/file/fs_private.h"
+#include "store/file/write/notes.h"
 
 #include "base/turn_work.h"
 
 #define BLOCKS_A_CALL  16
-#define LIMITS_A_CALL  10000        /* removals for an update that was abandoned */
-#define MAJOR_GAIN     (256u << 10) /* bytes: such a compaction does not wait */
+#define LIMITS_A_CALL  10000 /* removals for an update that was abandoned */
 #define MINOR_APART    1000000000LL
 #define INDEX_INTERVAL (120LL * 1000000000)
 #define IDLE_CLOSE     (30LL * 1000000000)
-
-/* Less than half of the file is needed. */
-static bool worth_compacting(const struct block *b)
-{
-    return (b->bytes + b->tomb_bytes) * 2 < b->raw && !b->damaged && (b->msgs == 0 || b->last != b->fs->last);
-}
-
-static bool worth_compressing(const struct block *b)
-{
-    return b->fs->compress && !b->compressed && !b->damaged && b->raw >= 8;
-}
-
-/* A compaction costs several fsyncs. It gains little in a small file, or in the oldest block of a stream that
- * removes from the front anyway. */
-static bool is_minor(const struct block *b)
-{
-    return b->raw - b->bytes < MAJOR_GAIN || (b->first == b->fs->first && b->deleted.count == 0);
-}
-
-bool block_needs_major_compaction(const struct block *b)
-{
-    return !is_last(b) && worth_compacting(b) && !is_minor(b);
-}
-
-void fs_may_need_care(struct block *b)
-{
-    if (block_needs_major_compaction(b))
-        b->fs->compact_left = b->fs->maintain_left = b->fs->block_count;
-    else if (!is_last(b) && worth_compressing(b))
-        b->fs->maintain_left = b->fs->block_count;
-}
 
 /* A block that a running purge has not passed yet would have to be compacted twice. */
 static bool awaits_purge(const struct block *b)
@@ -72,9 +39,9 @@ static bool is_expiring(const struct block *b, int64_t now)
 /* Returns true if the block is to be compacted now. Minor compactions are done once a second. */
 static bool compaction_is_due(struct file_store *fs, const struct block *b, int64_t now)
 {
-    if (!worth_compacting(b) || awaits_purge(b))
+    if (!block_is_worth_compacting(b) || awaits_purge(b))
         return false;
-    if (b->msgs == 0 || !is_minor(b))
+    if (b->msgs == 0 || !block_compaction_is_minor(b))
         return true;
     /* The copy must not take the headroom from the acks that are emptying the block. */
     if (is_being_evicted(b, now) || is_expiring(b, now) ||
@@ -92,7 +59,7 @@ static enum store_rc care_for_empty(struct file_store *fs, struct block *b, bool
     size_t blocks = fs->block_count;
     bool must_read = !b->tombs_known; /* to learn its tombstones, or to copy the needed ones */
     enum store_rc rc = must_read ? STORE_OK : fs_tombstones_needed(b, &must_read);
-    *worked = worth_compacting(b);
+    *worked = block_is_worth_compacting(b);
     if (rc == STORE_OK && *worked)
         return must_read && compaction_needs_job(b) ? compaction_start(b) : block_compact_empty(b);
     if (rc == STORE_OK)
@@ -113,7 +80,7 @@ static enum store_rc care_for(struct file_store *fs, struct block *b, int64_t no
     if (rc != STORE_OK || *worked || is_last(b))
         return rc;
     bool compact = !foreign && compaction_is_due(fs, b, now);
-    *worked = foreign || compact || worth_compressing(b);
+    *worked = foreign || compact || block_is_worth_compressing(b);
     if (!*worked)
         return STORE_OK;
     if (compact && compaction_needs_job(b))
@@ -122,7 +89,7 @@ static enum store_rc care_for(struct file_store *fs, struct block *b, int64_t no
         rc = fs_prepare_rewrite(fs);
     if (rc == STORE_OK && (foreign || compact))
         rc = foreign ? block_convert(b) : block_compact(b);
-    if (rc != STORE_OK || !worth_compressing(b))
+    if (rc != STORE_OK || !block_is_worth_compressing(b))
         return rc;
     if (!compression_needs_job(fs, b->raw))
         return foreign || compact ? STORE_OK : block_compress(b);

@@ -2,7 +2,7 @@
 
 #include "sim/conditions.h"
 #include "sim/sim_disk.h"
-#include "store/file/inventory.h"
+#include "store/file/state/inventory.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

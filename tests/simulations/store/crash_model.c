@@ -34,6 +34,11 @@ static void step(struct crash_world *m)
             return;
         }
     }
+    for (size_t k = 0; k < m->streams && m->report[0] == 0; k++) {
+        const char *violation = m->stream[k].s != NULL ? file_store_violation(m->stream[k].s) : NULL;
+        if (violation != NULL)
+            crash_fail(&m->stream[k].book, "%s", violation);
+    }
     if (!m->faulty && m->report[0] == 0 && t->s != NULL && crash_one_in(m, 20))
         crash_look(t);
 }

@@ -1,6 +1,6 @@
 #include "simulations/store/rot_layout.h"
 
-#include "store/file/salvage.h"
+#include "store/file/load/salvage.h"
 #include "store/files.h"
 #include "store/format/envelope.h"
 #include "store/keyring.h"

@@ -135,5 +135,8 @@ void rot_work(struct rot_world *m)
             do_commit(m);
         else
             rot_want_ok(t, "sync", store_sync_now(t->s));
+        const char *violation = m->report[0] == 0 ? file_store_violation(t->s) : NULL;
+        if (violation != NULL)
+            rot_fail(t, "%s", violation);
     }
 }

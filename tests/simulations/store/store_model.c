@@ -961,6 +961,9 @@ static void step(struct model *m)
         compact_to(m, n->last - SPAN_MAX / 2);
     for (int k = 0; k < 2 && m->report[0] == 0; k++)
         check_state(m, &m->side[k]);
+    const char *violation = m->report[0] == 0 ? file_store_violation(m->side[0].s) : NULL;
+    if (violation != NULL)
+        differ(m, &m->side[0], "%s", violation);
 }
 
 bool store_model_run(const struct store_model_options *o, char *report, size_t cap)

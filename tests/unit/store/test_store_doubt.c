@@ -1,5 +1,5 @@
 /* With a sync_interval, an fsync of any block fails and the process is killed before it can replace the
- * block. What the next start has synced must survive a power cut (store/file/doubt.h). */
+ * block. What the next start has synced must survive a power cut (store/file/load/doubt.h). */
 #include "store_rig.h"
 
 #include <errno.h>

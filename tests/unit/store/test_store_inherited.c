@@ -1,5 +1,5 @@
-/* Removals that only an index.db records survive a rebuild (store/file/inherited.h). A store gets such a
- * file, as from the Go server, if a start enforces a limit and a stop follows at once. */
+/* Removals that only an index.db records survive a rebuild (store/file/state/inherited.h). A store gets such
+ * a file, as from the Go server, if a start enforces a limit and a stop follows at once. */
 #include "store_rig.h"
 
 #include "store/files.h"

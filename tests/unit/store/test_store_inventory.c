@@ -1,7 +1,7 @@
 /* A store tells a lost block file from a deleted one, and remembers what it has lost. test_store_crash checks
  * that no crash raises a false alarm. */
 #include "store_rig.h"
-#include "store/file/inventory.h"
+#include "store/file/state/inventory.h"
 #include "store/files.h"
 #include "store/format/record.h"
 #include "store/loss.h"

@@ -1,6 +1,6 @@
-/* The saved summaries of sealed blocks (store/file/summaries.h): how many bytes each operation reads, and
- * what erases, keys, crashes and damage do to the files. The store has a loop, and its cache holds less than
- * a block.
+/* The saved summaries of sealed blocks (store/file/load/summaries.h): how many bytes each operation reads,
+ * and what erases, keys, crashes and damage do to the files. The store has a loop, and its cache holds less
+ * than a block.
  */
 #include "store_job_rig.h"
 

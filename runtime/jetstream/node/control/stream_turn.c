@@ -4,6 +4,7 @@
 #include "jetstream/node/control/control.h"
 #include "jetstream/node/hosted/hosted.h"
 #include "jetstream/node/hosted/hosted_problems.h"
+#include "store/file_store.h"
 #include "jetstream/stream/headers.h"
 #include "jetstream/stream/loss.h"
 #include "jetstream/stream/owed.h"
@@ -71,6 +72,8 @@ void hosted_stream_run(struct hosted_stream *h)
     resume_waiting(h);
     if (h->shard->checked)
         replica_check_role(h);
+    assert(!h->shard->loop->env->one_thread || !hosted_stream_is_open(h) ||
+           file_store_violation(stream_store(h->engine)) == NULL); /* in the simulations */
 }
 
 void hosted_stream_on_turn(struct net_task *task, struct net_loop *l)

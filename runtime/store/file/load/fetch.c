@@ -1,0 +1,273 @@
+/* What is not in memory is read by a job of the loop's pool, and the owner goes on (store.h, STORE_AGAIN).
+ *
+ * A job knows nothing of the store: it has its own copy of all it needs, and what it brings is looked at by
+ * the owner. When that is of no use (the block was rewritten, the store is gone) it is dropped, and who
+ * waits asks again. What can not be fetched, or is not sound, the next to ask reads himself: he finds out
+ * why. */
+#include "store/file/load/load.h"
+
+#include "base/env.h"
+
+struct fetch {
+    struct fetch *next;
+    struct file_store *fs; /* NULL: the store is gone */
+    struct block *block;   /* NULL: nobody wants it any more */
+    struct disk *disk;
+    char *path;
+    struct crypt_key key;
+    bool encrypted;
+    enum store_rc rc;
+    struct byte_buf bytes;
+    struct summary_query *query; /* if set, nothing below is used */
+    /* Some windows: */
+    size_t place;
+    size_t count; /* 0: the whole block */
+    struct file_part part;
+    /* The whole block: */
+    bool image; /* it is wanted, not only what it tells */
+    struct block_file file;
+    struct block learned; /* places and tombstones alone */
+};
+
+/* ---- on a thread of the pool ---- */
+
+static enum store_rc read_block(struct fetch *f)
+{
+    enum store_rc rc = block_file_plain(&f->file, &f->bytes);
+    if (rc != STORE_OK)
+        return rc;
+    places_learn_unverified(&f->learned, &f->bytes);
+    places_take_pieces(&f->learned, f->file.piece, f->file.piece_count);
+    f->file.piece = NULL;
+    if (!f->learned.places.known)
+        return STORE_CORRUPT;
+    tombstones_learn(&f->learned, buf_view(&f->bytes));
+    if (!f->image && !f->file.compressed) /* Many results may wait for their owners at once. */
+        buf_free(&f->bytes);
+    return STORE_OK;
+}
+
+static void work(void *ctx)
+{
+    struct fetch *f = ctx;
+    if (f->path == NULL) /* of fetch_yield */
+        return;
+    if (f->query != NULL)
+        f->rc = summary_query_run(f->query);
+    else if (f->count > 0)
+        f->rc = part_read(f->disk, f->path, f->encrypted ? &f->key : NULL, &f->part, false, &f->bytes);
+    else
+        f->rc = read_block(f);
+}
+
+/* ---- on the owner's ---- */
+
+static void fetch_free(struct fetch *f)
+{
+    free(f->path);
+    summary_query_free(f->query);
+    free(f->file.piece);
+    places_forget(&f->learned);
+    buf_free(&f->bytes);
+    crypt_forget(&f->key);
+    free(f);
+}
+
+/* Up to where the block's file has what is not in memory. */
+static uint64_t file_end(const struct block *b)
+{
+    return b->image != NULL ? b->image->base : is_last(b) ? b->raw : UINT64_MAX;
+}
+
+static enum store_rc take_block(struct fetch *f, struct block *b)
+{
+    const struct image *tail = b->image;
+    if (f->file.limit != file_end(b)) /* it has grown: again */
+        return STORE_OK;
+    b->compressed = f->file.compressed;
+    if (!is_last(b))
+        b->disk = f->file.size;
+    if (!b->tombs_known) {
+        b->tomb_max = f->learned.tomb_max > b->tomb_max ? f->learned.tomb_max : b->tomb_max;
+        b->top = f->learned.top > b->top ? f->learned.top : b->top;
+        b->tombs_known = true;
+    }
+    if (!b->places.known) {
+        b->places = f->learned.places;
+        f->learned.places = (struct places){0};
+        for (size_t i = 0; tail != NULL && i < tail->count; i++) {
+            struct record r;
+            if (record_peek(image_record(tail, i), tail->len - tail->offsets[i], &r) == RECORD_GOOD)
+                places_note(b, r.seq, tail->base + tail->offsets[i], signature_of_subject(r.subject));
+        }
+    }
+    bool wanted = f->image || (b->compressed && b->places.piece == NULL);
+    /* Only block_load joins the file with a tail in memory. Another fetch would end here again. */
+    b->read_self |= f->image && tail != NULL && tail->base > 0;
+    return wanted && tail == NULL && !is_last(b) ? block_take_plain(b, &f->bytes) : STORE_OK;
+}
+
+static void done(void *ctx)
+{
+    struct fetch *f = ctx;
+    struct file_store *fs = f->fs;
+    if (fs != NULL) {
+        TURN_EXEMPT(); /* The size of a fetch and the length of the pool's queue bound it. */
+        struct fetch **at = &fs->fetches;
+        while (*at != f)
+            at = &(*at)->next;
+        *at = f->next;
+        struct block *b = f->block;
+        if (b != NULL && f->query != NULL) /* Without its summary, a job can still read the block. */
+            f->rc = summary_query_apply(f->query, b, f->rc) == STORE_OK || !block_has_summary(b) ? STORE_OK
+                                                                                                 : STORE_IO;
+        else if (b != NULL && f->rc == STORE_OK)
+            f->rc = f->count > 0 ? windows_adopt(b, f->place, f->part.plain, buf_view(&f->bytes))
+                                 : take_block(f, b);
+        if (b != NULL && f->rc != STORE_OK && f->rc != STORE_EOF)
+            b->read_self = true;
+        if (fs->hooks.ready != NULL)
+            fs->hooks.ready(fs->hooks.ctx);
+    }
+    fetch_free(f);
+}
+
+/* ---- asking ---- */
+
+void fs_may_ask(struct file_store *fs, bool may)
+{
+    fs->may_ask = may && fs->loop != NULL;
+}
+
+bool fetch_possible(const struct block *b)
+{
+    return b->fs->may_ask && !b->read_self && !b->damaged && b->fs->cut_count == 0;
+}
+
+/* What the pool has failed at is read by the next to ask, once. */
+static bool can_fetch(struct block *b)
+{
+    bool can = fetch_possible(b);
+    b->read_self = b->read_self && !b->fs->may_ask;
+    return can;
+}
+
+static struct fetch *fetch_new(struct block *b)
+{
+    const struct file_store *fs = b->fs;
+    char path[DISK_PATH_MAX];
+    if (block_load_key(b) != STORE_OK)
+        return NULL;
+    struct fetch *f = calloc(1, sizeof *f);
+    if (f == NULL)
+        return NULL;
+    block_path(b, ".blk", path);
+    f->path = strdup(path);
+    f->fs = b->fs;
+    f->block = b;
+    f->disk = fs->host.disk;
+    f->rc = STORE_IO; /* until it has run */
+    f->encrypted = fs->encrypted && !b->plain_file;
+    if (f->encrypted)
+        f->key = b->key;
+    return f;
+}
+
+/* When the pool has too much to do, what is under way already will say when to ask again. */
+static bool fetch_send(struct file_store *fs, struct fetch *f)
+{
+    struct env_job job = {.work = work, .done = done, .ctx = f, .disk = true};
+    if ((f->path == NULL && f->block != NULL) || env_job(fs->loop, &job) < 0) {
+        fetch_free(f);
+        return fs->fetches != NULL;
+    }
+    f->next = fs->fetches;
+    fs->fetches = f;
+    return true;
+}
+
+bool fetch_windows(struct block *b, size_t place)
+{
+    if (!can_fetch(b))
+        return false;
+    for (const struct fetch *f = b->fs->fetches; f != NULL; f = f->next) {
+        if (f->block == b && place >= f->place && place < f->place + f->count)
+            return true;
+    }
+    struct fetch *f = fetch_new(b);
+    if (f == NULL)
+        return false;
+    struct span s;
+    f->place = place;
+    f->count = windows_wanted(b, place, b->fs->host.cache->budget / 8, &s); /* more would evict itself */
+    f->part = block_file_part(b, s.at, s.end);
+    return fetch_send(b->fs, f);
+}
+
+bool fetch_block(struct block *b, bool image)
+{
+    if (!can_fetch(b) || (image && is_last(b)))
+        return false;
+    for (const struct fetch *f = b->fs->fetches; f != NULL; f = f->next) {
+        if (f->block == b && f->count == 0 && f->query == NULL)
+            return true;
+    }
+    struct fetch *f = fetch_new(b);
+    if (f == NULL)
+        return false;
+    f->image = image;
+    f->learned.hash = b->hash;
+    f->file = (struct block_file){
+        .disk = f->disk, .path = f->path, .limit = file_end(b), .key = f->encrypted ? &f->key : NULL};
+    return fetch_send(b->fs, f);
+}
+
+bool fetch_has_query(const struct block *b, slice key)
+{
+    const struct fetch *f = b->fs->fetches;
+    while (f != NULL && (f->block != b || f->query == NULL || !slice_eq(summary_query_key(f->query), key)))
+        f = f->next;
+    return f != NULL;
+}
+
+bool fetch_query(struct block *b, struct summary_query *query)
+{
+    struct fetch *f = fetch_new(b);
+    if (f == NULL) {
+        summary_query_free(query);
+        return false;
+    }
+    f->query = query;
+    f->rc = STORE_CLOSED; /* A job that never runs says nothing against the summary. */
+    return fetch_send(b->fs, f);
+}
+
+bool fetch_yield(struct file_store *fs)
+{
+    for (const struct fetch *f = fs->fetches; f != NULL; f = f->next) {
+        if (f->path == NULL)
+            return true;
+    }
+    struct fetch *f = calloc(1, sizeof *f);
+    if (f == NULL)
+        return false;
+    f->fs = fs;
+    return fetch_send(fs, f);
+}
+
+void fetch_forget(const struct block *b)
+{
+    block_jobs_forget(b);
+    for (struct fetch *f = b->fs != NULL ? b->fs->fetches : NULL; f != NULL; f = f->next)
+        f->block = f->block == b ? NULL : f->block;
+}
+
+void fetch_forget_all(struct file_store *fs)
+{
+    while (fs->fetches != NULL) {
+        struct fetch *f = fs->fetches;
+        fs->fetches = f->next;
+        f->fs = NULL;
+        f->block = NULL;
+    }
+}

@@ -1,0 +1,127 @@
+/* summaries.h: the saved summaries of sealed blocks (store/format/summary.h), inside the file store.
+ *
+ * The summary of block N is the file N.fss. The Go server and earlier releases delete such files at a start.
+ *
+ *   summary_file.c   opens, validates and removes the file
+ *   summary_build.c  drafts it during the appends, or builds it from the block, and writes it
+ *   summary_query.c  reads windows, selections and the ends of subjects, by a job if need be
+ *   summary_merge.c  fills the subject index at a start without index.db
+ *
+ * Invariants:
+ *   1. A summary only saves work. Where it is missing or fails, the caller reads the records.
+ *   2. It is used only if it names the size, the mtime and both ends of the block's file.
+ *   3. It is removed before the block's file changes, and when the block is found damaged.
+ *   4. It is never synced. A start after a crash trusts it only if it has the mark, which is written after
+ * the block is durable.
+ *
+ * All functions run on the store's thread, unless they are marked [any]. No descriptor stays open. */
+#ifndef STORE_FILE_SUMMARIES_H
+#define STORE_FILE_SUMMARIES_H
+
+#include "store/file/state/state.h"
+#include "store/format/summary.h"
+
+#define SUMMARY_SUFFIX ".fss"
+
+/* ---- summary_file.c ---- */
+
+/* Returns true if the block has a summary, as far as the store knows without reading it. */
+bool block_has_summary(const struct block *);
+
+/* What any thread needs to read a block's summary. */
+struct summary_file {
+    struct disk *disk;
+    struct disk_file *file; /* opened by the first read */
+    struct summary_keys keys;
+    bool cached; /* a read that needs the disk fails with STORE_AGAIN */
+    char path[DISK_PATH_MAX];
+};
+
+/* Fails if the block's key cannot be loaded. The caller calls summary_file_end in any case. */
+enum store_rc summary_file_begin(struct block *, struct summary_file *);
+/* [any] */
+struct summary_source summary_file_source(struct summary_file *);
+/* [any] Identifies the block's file as it is now. */
+enum store_rc summary_file_origin(const struct summary_file *, struct summary_origin *);
+/* [any] Reads the head. Returns STORE_CORRUPT if it is of another file. The caller frees *out. */
+enum store_rc summary_file_head(struct summary_file *, struct summary **out);
+/* [any] Closes the descriptor, which the next read opens again. */
+void summary_file_close(struct summary_file *);
+void summary_file_end(struct summary_file *);
+
+/* Makes the head that of a listed block, or frees it. Returns STORE_CORRUPT if it lacks a live message. */
+enum store_rc block_adopt_summary(struct block *, struct summary *);
+/* Sets block.summary, and may wait for the disk. Returns false if there is none that can be used. */
+bool block_open_summary(struct block *);
+/* Takes the result of a read, and removes a summary that is bad. Returns true for STORE_OK. */
+bool block_summary_worked(struct block *, enum store_rc);
+/* These two need block.summary, may wait for the disk, and end with block_summary_worked. */
+bool block_summary_list(struct block *, enum summary_list, summary_pair_fn, void *ctx);
+bool block_summary_pages(struct block *, struct summary_pages, struct summary_cursor *);
+
+/* Frees the head and the selections. */
+void block_close_summary(struct block *);
+/* Also unlinks the file, without syncing the directory. The summary is out of use even after an error. */
+enum store_rc block_remove_summary(struct block *);
+/* Queues the file's removal, with that of the block. */
+void block_unlink_summary_later(const struct block *);
+/* Notes which summaries the listing of the directory has, and unlinks those without a block. */
+enum store_rc fs_survey_summaries(struct file_store *, const struct files_list *,
+                                  const struct block_numbers *);
+
+/* ---- summary_build.c ---- */
+
+/* The subjects of a block that is being written, from which its summary is made without a read. */
+struct draft {
+    struct summary_builder *builder;
+    struct byte_buf signatures; /* of each subject, by its number */
+    size_t charged;
+    uint64_t charge_at;
+    bool exceeds_index; /* it may have a subject that the index no longer finds in this block */
+};
+
+void draft_drop(struct block *);
+
+/* Has maintenance look at all blocks without delay if this one should have a summary. Returns true then. */
+bool block_request_summary(const struct block *);
+/* Returns true if maintenance has yet to validate the block's summary. */
+static inline bool block_summary_is_unread(const struct block *b)
+{
+    return b->summary == NULL && block_has_summary(b);
+}
+
+/* ---- summary_query.c ---- */
+
+/* These return STORE_OK, STORE_AGAIN, or STORE_NOT_FOUND if the caller has to read the records. */
+
+/* Makes the block's places known. */
+enum store_rc summary_learn_places(struct block *);
+/* Takes a step of fs_learn_ends. The last one clears block.ends_unknown. */
+enum store_rc summary_learn_ends(struct block *);
+/* Moves *at to the block's nearest live match, or just out of the block if there is none. */
+enum store_rc summary_seek(struct block *, const struct matcher *, bool up, uint64_t *at);
+/* Adds the number of the block's live matches in first..last to *count. */
+enum store_rc summary_count(struct block *, const struct matcher *, uint64_t first, uint64_t last,
+                            uint64_t *count);
+void block_forget_selections(struct block *);
+
+/* For fetch.c, whose job runs a query. */
+struct summary_query;
+/* [any] */
+enum store_rc summary_query_run(struct summary_query *);
+enum store_rc summary_query_apply(struct summary_query *, struct block *, enum store_rc);
+/* Returns bytes that are equal for equal queries. */
+slice summary_query_key(const struct summary_query *);
+void summary_query_free(struct summary_query *);
+bool fetch_has_query(const struct block *, slice key);
+/* Takes over the query. Returns false if the caller has to do the work itself. */
+bool fetch_query(struct block *, struct summary_query *);
+
+/* ---- summary_merge.c ---- */
+
+/* Adds the messages of the blocks that have an open summary to the subject index. Those up to `floor` or in
+ * `removed` leave the counts instead, except the first of each block. If a summary fails, this sets
+ * file_store.recount and returns STORE_CORRUPT. */
+enum store_rc fs_merge_summaries(struct file_store *, const struct seqset *removed, uint64_t floor);
+
+#endif

@@ -1,0 +1,208 @@
+/* Windows: small parts of a block that are read by themselves.
+ *
+ * A reader far from others needs some messages, not the 8 MiB around them. So each block keeps the places of
+ * some of its records, and what lies between two of them is read, checked and kept like a block, only
+ * smaller. Windows are for what is sound: wherever one is not, the whole block is read, which finds out what
+ * is wrong, corrects it and reports it (load.c), and a block that is damaged is always read whole. */
+#include "store/file/load/load.h"
+
+#include "base/turn_work.h"
+#include "store/file/load/unreadable.h"
+
+/* ---- windows ---- */
+
+struct span block_span(const struct block *b, size_t i)
+{
+    const struct places *p = &b->places;
+    const struct image *tail = b->image;
+    bool final = i + 1 == p->count;
+    struct span s = {.at = p->place[i].at,
+                     .end = final ? (p->piece != NULL ? p->end : b->raw) : p->place[i + 1].at,
+                     .since = i == 0 ? 0 : place_seq(p, i),
+                     .until = final ? b->last : place_seq(p, i + 1) - 1};
+    if (tail != NULL && tail->base < s.end) { /* from there on the last block is in memory */
+        s.end = tail->base;
+        if (tail->count > 0 && image_seq(tail, 0) <= s.until)
+            s.until = image_seq(tail, 0) - 1;
+    }
+    return s;
+}
+
+/* Note where its records are: STORE_CORRUPT when one is not sound, or a live message is missing. */
+static enum store_rc index_window(struct block *b, struct image *m, const struct span *s)
+{
+    turn_spend(m->len / TURN_BYTES_A_UNIT);
+    uint64_t last = 0, live = 0;
+    struct record r;
+    size_t at = 0;
+    for (; at < m->len; at += r.size) {
+        if (record_decode(m->buf->bytes + at, m->len - at, &b->hash, &r) != RECORD_GOOD)
+            return STORE_CORRUPT;
+        if (r.kind != RECORD_MESSAGE || r.seq <= last)
+            continue;
+        if (!image_add_offset(m, (uint32_t)at, r.seq))
+            return STORE_NO_MEMORY;
+        last = r.seq;
+        live += block_is_live(b, r.seq);
+    }
+    return live == block_live_count(b, s->since, s->until) ? STORE_OK : STORE_CORRUPT;
+}
+
+/* It takes its place when its bytes are sound. */
+static enum store_rc window_adopt(struct block *b, size_t i, const struct span *s, const uint8_t *bytes,
+                                  bool lasting)
+{
+    struct store_cache *c = b->fs->host.cache;
+    struct place *place = &b->places.place[i];
+    size_t len = (size_t)(s->end - s->at);
+    struct image *m = lasting ? image_new_lasting(c, b, s->at, len) : image_new(c, b, s->at, len);
+    if (m == NULL)
+        return STORE_NO_MEMORY;
+    m->is_window = true;
+    m->place = i;
+    m->since = s->since;
+    m->until = s->until;
+    m->len = (size_t)(s->end - s->at);
+    memcpy(m->buf->bytes, bytes, m->len);
+    enum store_rc rc = index_window(b, m, s);
+    if (rc != STORE_OK) {
+        image_free(c, m);
+        return rc;
+    }
+    if (place->window != NULL)
+        image_free(c, place->window);
+    place->window = m;
+    image_touch(c, m);
+    return STORE_OK;
+}
+
+enum store_rc windows_adopt(struct block *b, size_t i, uint64_t from, slice bytes)
+{
+    enum store_rc rc = STORE_OK;
+    const struct image *before = i > 0 ? b->places.place[i - 1].window : NULL;
+    bool lasting = before == NULL || !image_is_newest(b->fs->host.cache, before);
+    size_t end = i;
+    while (end < b->places.count && block_span(b, end).end <= from + bytes.len &&
+           block_span(b, end).at >= from)
+        end++;
+    if (end == i)
+        return STORE_EOF;
+    while (rc == STORE_OK && end-- > i) { /* so that the one asked for is the newest */
+        struct span s = block_span(b, end);
+        if (s.at < s.end && (end == i || b->places.place[end].window == NULL))
+            rc = window_adopt(b, end, &s, bytes.ptr + (s.at - from), lasting);
+    }
+    return rc;
+}
+
+#define AHEAD 16 /* windows that are read at once for who reads on */
+
+size_t windows_wanted(const struct block *b, size_t i, uint64_t most, struct span *all)
+{
+    const struct places *p = &b->places;
+    bool reads_on = i > 0 && p->place[i - 1].window != NULL;
+    size_t n = 1;
+    *all = block_span(b, i);
+    for (; reads_on && n < AHEAD && i + n < p->count; n++) {
+        struct span s = block_span(b, i + n);
+        if (p->place[i + n].window != NULL || s.at >= s.end || s.end - all->at > most)
+            break;
+        all->end = s.end;
+        all->until = s.until;
+    }
+    return n;
+}
+
+#define CACHED_MOST (64u << 10) /* what the owner unpacks himself although the pool could */
+
+/* `cached`: only when that costs little; else STORE_AGAIN. */
+static enum store_rc read_window(struct block *b, size_t i, bool cached, struct image **out)
+{
+    struct span s = block_span(b, i), more;
+    struct file_part e = block_file_part(b, s.at, s.end);
+    if (cached && windows_wanted(b, i, CACHED_MOST, &more) > 1) {
+        struct file_part longer = block_file_part(b, more.at, more.end);
+        e = longer.len <= CACHED_MOST ? longer : e;
+    }
+    if (cached && e.len > CACHED_MOST)
+        return STORE_AGAIN;
+    struct byte_buf bytes = {0};
+    char path[DISK_PATH_MAX];
+    enum store_rc rc = block_load_key(b);
+    block_path(b, ".blk", path);
+    if (rc == STORE_OK)
+        rc = part_read(b->fs->host.disk, path, b->fs->encrypted && !b->plain_file ? &b->key : NULL, &e,
+                       cached, &bytes);
+    if (rc == STORE_OK)
+        rc = windows_adopt(b, i, e.plain, buf_view(&bytes));
+    buf_free(&bytes);
+    *out = b->places.place[i].window;
+    return rc;
+}
+
+/* ---- parts ---- */
+
+/* The block's own image, when it has what is asked for. */
+static bool own_image_covers(const struct block *b, uint64_t seq)
+{
+    const struct image *m = b->image;
+    return m != NULL && (m->base == 0 || (m->count > 0 && m->first_seq <= seq));
+}
+
+/* The window that answers for the sequence, if it is in memory. */
+static struct image *window_of(struct block *b, size_t i, uint64_t seq)
+{
+    struct image *m = b->places.place[i].window;
+    if (m == NULL || seq <= m->until)
+        return m;
+    image_free(b->fs->host.cache, m); /* the block has grown since */
+    return NULL;
+}
+
+bool block_has_part(const struct block *b, uint64_t seq)
+{
+    const struct places *p = &b->places;
+    return own_image_covers(b, seq) || (p->count > 0 && p->place[place_of(p, seq)].window != NULL);
+}
+
+enum store_rc block_part(struct block *b, uint64_t seq, struct image **out)
+{
+    struct store_cache *c = b->fs->host.cache;
+    enum store_rc rc = STORE_OK;
+    if (own_image_covers(b, seq)) {
+        *out = b->image;
+        image_touch(c, *out);
+        return STORE_OK;
+    }
+    if (!b->places.known && !b->damaged && (rc = summary_learn_places(b)) == STORE_NOT_FOUND)
+        rc = fetch_block(b, false) ? STORE_AGAIN : block_learn(b);
+    if (files_trouble(rc) || rc == STORE_AGAIN)
+        return rc;
+    if (!b->places.known) /* it holds damage: the pool would only fail at it again, for ever */
+        return block_load(b, out);
+    if (b->damaged || (b->compressed && b->places.piece == NULL) || b->fs->cut_count > 0 ||
+        b->places.count == 0)
+        return fetch_block(b, true) ? STORE_AGAIN : block_load(b, out);
+    size_t i = place_of(&b->places, seq);
+    *out = window_of(b, i, seq);
+    if (*out != NULL) {
+        image_touch(c, *out);
+        return STORE_OK;
+    }
+    const struct span span = block_span(b, i);
+    if (span.at >= span.end) /* The sequence precedes the block's messages, which are all in its own image. */
+        return block_load(b, out);
+    if (fetch_possible(b) && !turn_is_overdue() && read_window(b, i, true, out) == STORE_OK)
+        return STORE_OK;
+    if (fetch_windows(b, i))
+        return STORE_AGAIN;
+    rc = read_window(b, i, false, out);
+    bool failed = files_trouble(rc) && !unreadable_is_damage(b->fs, rc);
+    return rc == STORE_OK || failed ? rc : block_load(b, out);
+}
+
+enum store_rc block_all(struct block *b, struct image **out)
+{
+    bool there = b->image != NULL && b->image->base == 0;
+    return !there && fetch_block(b, true) ? STORE_AGAIN : block_load(b, out);
+}

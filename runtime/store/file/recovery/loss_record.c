@@ -1,0 +1,71 @@
+/* Compares the losses that blocks.db remembers with the blocks that a recovery has found. */
+#include "store/file/recovery/recovery.h"
+
+/* Takes the messages that the store has off the list. A damaged block still counts those that it lacks. */
+static void forget_found(struct file_store *fs, struct store_range r)
+{
+    struct store_range run;
+    for (const struct block *b; (b = fs_live_run(fs, r.first, &run)) != NULL && run.first <= r.last;
+         r.first = run.last + 1) {
+        if (!b->damaged)
+            fs_not_lost(fs, run.first, run.last);
+    }
+}
+
+void fs_bound_losses(struct file_store *fs)
+{
+    struct store_range run;
+    uint64_t first, last;
+    for (uint64_t from = 0; seqset_next_run(&fs->repair.unbounded, from, &first, &last); from = first + 1) {
+        last = fs_live_run(fs, first, &run) != NULL ? run.first - 1 : fs->last;
+        if (first <= last)
+            fs_add_lost(fs, first, last, 0);
+    }
+    seqset_free(&fs->repair.unbounded);
+    if (fs->repair.files.first != 0)
+        forget_found(fs, fs->repair.files);
+}
+
+/* Moves the start of a lost range past the next block that has returned, and lists the part before it. What
+ * an intact block lacks between its ends was removed. Returns false if there is no such block. */
+static bool pass_returned_block(struct file_store *fs, struct store_range *lost)
+{
+    struct store_range run;
+    struct image *m;
+    struct block *b = fs_live_run(fs, lost->first, &run);
+    if (b == NULL || run.first > lost->last || block_load(b, &m) != STORE_OK || b->damaged)
+        return false;
+    if (lost->first < b->base)
+        fs_relist_lost(fs, lost->first, b->base - 1);
+    lost->first = b->last + 1;
+    fs_log(fs, 1, "Block file %u.blk has messages again that were lost", b->index);
+    return true;
+}
+
+void fs_restore_losses(struct file_store *fs, const struct listed_losses *l)
+{
+    bool returned = false;
+    for (size_t i = 0; i < l->count; i++) {
+        struct store_range r = {l->ranges[i].first,
+                                l->ranges[i].last < fs->last ? l->ranges[i].last : fs->last};
+        struct store_range run;
+        struct image *m;
+        while (fs_awaits_files(fs) && pass_returned_block(fs, &r))
+            returned = true;
+        if (r.first > r.last)
+            continue;
+        /* index.db may be older than the damage, or the record older than the repair. The block decides. */
+        struct block *b = fs_live_run(fs, r.first, &run);
+        bool decided = b == NULL || run.first > r.last || block_load(b, &m) == STORE_OK;
+        fs_relist_lost(fs, r.first, r.last);
+        if (decided)
+            forget_found(fs, r);
+    }
+    if (returned && !store_repair_overlaps(&fs->base, &fs->repair.files, 1))
+        fs->repair.files = (struct store_range){0, 0};
+    fs->repair.damaged |= l->state.damaged;
+    fs->repair.unverified |= l->state.unverified && fs->repair.has_peers;
+    /* The recovery may have written the file without them. */
+    fs->inventory.losses_due |=
+        l->count > 0 || l->files.first != 0 || l->state.damaged || l->state.unverified;
+}

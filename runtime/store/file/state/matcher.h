@@ -1,0 +1,58 @@
+/* matcher.h: a filter made ready, and the walks over messages that match it. Inside the file store. */
+#ifndef STORE_FILE_MATCHER_H
+#define STORE_FILE_MATCHER_H
+
+#include "store/file/state/types.h"
+
+#define READ_COST    4   /* of reading a message, in visits of a subject in the index */
+#define SUMMARY_COST 256 /* of a look into a block's summary, in messages */
+
+/* Takes work off the budget of a piece. STORE_AT_ONCE never runs out. */
+static inline void budget_spend(size_t *budget, uint64_t n)
+{
+    if (*budget != STORE_AT_ONCE)
+        *budget -= n < *budget ? (size_t)n : *budget;
+}
+
+/* Returns the value of turn_spent at which a piece ends early, for example because its messages are large. */
+static inline uint64_t budget_deadline(size_t budget)
+{
+    return budget == STORE_AT_ONCE ? UINT64_MAX : turn_spent() + turn_allows(UINT32_MAX);
+}
+
+struct matcher {
+    enum { MATCH_NOTHING, MATCH_ALL, MATCH_LITERAL, MATCH_SET } kind;
+    slice literal;
+    struct store_filter set;
+};
+
+static inline struct store_filter matcher_filter(const struct matcher *m)
+{
+    return m->kind == MATCH_LITERAL ? (struct store_filter){.subjects = &m->literal, .count = 1} : m->set;
+}
+
+static inline bool matcher_takes(const struct matcher *m, slice subject)
+{
+    switch (m->kind) {
+    case MATCH_NOTHING:
+        return false;
+    case MATCH_ALL:
+        return true;
+    case MATCH_LITERAL:
+        return slice_eq(subject, m->literal);
+    case MATCH_SET:
+        break;
+    }
+    return store_filter_matches(m->set, subject);
+}
+
+/* Rules out places of a block by their signatures. Zeroed but for the matcher at first. */
+#define SIEVE_MAX 8
+struct sieve {
+    const struct matcher *matcher;
+    size_t count;   /* 0: not computed yet */
+    size_t skipped; /* counts the places that were ruled out one by one */
+    struct signature wanted[SIEVE_MAX];
+};
+
+#endif

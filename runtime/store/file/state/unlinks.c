@@ -1,0 +1,36 @@
+/* Queues the files that the next commits unlink. */
+#include "store/file/state/state.h"
+
+void fs_order_unlink(const struct file_store *fs, struct later_unlink *u)
+{
+    u->block = fs->block_count > 0 ? last_block(fs)->index : 0;
+    u->end = fs->block_count > 0 ? last_block(fs)->raw : 0;
+}
+
+void fs_unlink_path_later(struct file_store *fs, const char *path)
+{
+    if (fs->unlink_count == fs->unlink_cap) {
+        size_t cap = fs->unlink_cap == 0 ? 8 : fs->unlink_cap * 2;
+        struct later_unlink *grown = realloc(fs->unlinks, cap * sizeof *grown);
+        fs->unlink_failed |= grown == NULL;
+        if (grown == NULL)
+            return;
+        fs->unlinks = grown;
+        fs->unlink_cap = cap;
+    }
+    struct later_unlink u = {.path = path == NULL ? NULL : strdup(path)};
+    if (path != NULL && u.path == NULL) {
+        fs->unlink_failed = true;
+        return;
+    }
+    fs_order_unlink(fs, &u);
+    fs->unlinks[fs->unlink_count++] = u;
+}
+
+void fs_forget_unlinks(struct file_store *fs)
+{
+    for (size_t i = 0; i < fs->unlink_count; i++)
+        free(fs->unlinks[i].path);
+    fs->unlink_count = 0;
+    fs->unlinks_purge = fs->unlink_failed = false;
+}

@@ -1,0 +1,44 @@
+/* Replaces the blocks whose fsync may have failed by copies (load/doubt.h). */
+#include "store/file/write/write.h"
+
+#include "store/file/load/doubt.h"
+
+#include <errno.h>
+
+/* A missing file is reported elsewhere. On a full disk an fsync has to do. */
+static enum store_rc renew(struct file_store *fs, uint32_t block)
+{
+    enum store_rc rc = fs_renew_block(fs, block, UINT64_MAX);
+    if (files_full(rc) && fs->sync != STORE_SYNC_ALWAYS)
+        fs_log(fs, 2,
+               "Block %u cannot be copied on the full disk: if its last fsync failed, a power cut can lose "
+               "messages",
+               block);
+    return rc == STORE_NOT_FOUND || files_full(rc) ? STORE_OK : rc;
+}
+
+enum store_rc doubt_renew_marked(struct file_store *fs, const struct files_list *l)
+{
+    enum store_rc rc = STORE_OK;
+    for (size_t i = 0; rc == STORE_OK && i < l->count; i++) {
+        uint32_t block = l->is_dir[i] ? 0 : fs_block_number(l->names[i], DOUBT_SUFFIX);
+        if (block != 0)
+            rc = renew(fs, block);
+    }
+    return rc;
+}
+
+enum store_rc doubt_renew_last(struct file_store *fs, const struct block_numbers *n)
+{
+    for (size_t i = n->count; i-- > 0;) {
+        char path[DISK_PATH_MAX];
+        struct disk_stat st;
+        fs_numbered_path(fs, n->numbers[i], ".blk", path);
+        int rc = disk_stat(fs->host.disk, path, &st);
+        if (rc < 0 && rc != -ENOENT)
+            return files_rc(rc);
+        if (rc == 0 && st.size > 0)
+            return renew(fs, n->numbers[i]);
+    }
+    return STORE_OK;
+}
