@@ -1,7 +1,8 @@
 /* copy_verdict.h: decides what becomes of a member's copy of a stream or consumer.
  *
- * copy_judge is the only place with that decision. It is a pure function: copy_evidence.h gathers its input,
- * and the callers act on its result. The first row that applies to a stream decides.
+ * copy_judge decides wherever the member compares its directories with the cluster's assignments. It is a
+ * pure function: copy_evidence.h gathers its input, and the callers act on its result. The first row that
+ * applies to a stream decides.
  *
  *   the copy is   and                                                     verdict
  *   not open      its account is closing, or a restore has its name       wait
@@ -32,6 +33,16 @@
  * A stored stream is *listed* while it waits for adoption. The table is *current* once it has had all that a
  * leader has committed. Before that it may be older than the directories, so a stored stream waits instead of
  * being set aside. Unknown evidence never yields a delete.
+ *
+ * Four removals do not come here, because one event decides each of them:
+ *
+ *   control/goal.c           A consumer joins another Raft group, whose log replaces its state: delete.
+ *   replica/group_member.c   Raft reports that a replica does not match its log: set aside.
+ *   control/stream_goal.c    A new stream finds the files of its predecessor in its directory: set aside.
+ *   recovery/load.c          A restore takes the name of a stream that could not be recovered: set aside.
+ *
+ * A single server has no assignments, and never calls copy_judge. The journal (store/journal_fit.h) and the
+ * record of the store's owner (directory/owner.h) have verdicts of their own.
  *
  * Any thread may call the functions. */
 #ifndef JETSTREAM_NODE_COPY_VERDICT_H
