@@ -56,13 +56,15 @@ static bool judge(slice text)
     slice audience = SLICE_LIT("nats"), path[] = {SLICE_LIT("kubernetes.io"), SLICE_LIT("namespace")};
     slice patterns[] = {SLICE_LIT("a*b*c"), SLICE_LIT("write")};
     const struct oidc_alias alias = {SLICE_LIT("ns"), {path, 2}};
-    const struct oidc_condition conditions[] = {{SLICE_LIT("scope"), {patterns, 2}},
-                                                {SLICE_LIT("groups"), {patterns, 2}}};
+    const struct oidc_condition conditions[] = {
+        {.claim = SLICE_LIT("scope"), .patterns = {patterns, 2}},
+        {.claim = SLICE_LIT("groups"), .patterns = {patterns, 2}, .selects = true}};
     const struct permission_entry allow = {SLICE_LIT("{{ns}}.orders.{{groups}}"), SLICE_EMPTY},
-                                  deny = {SLICE_LIT("x-{{sub}}.>"), SLICE_LIT("{{ns}}")};
+                                  deny = {SLICE_LIT("x-{{escape(sub)}}.>"), SLICE_LIT("{{ns}}")};
     const struct permissions_config template = {.publish.allow = {&allow, 1}, .subscribe.deny = {&deny, 1}};
-    struct oidc_rule rules[] = {{.conditions = conditions, .condition_count = 1},
-                                {.conditions = conditions + 1, .condition_count = 1}};
+    struct oidc_rule rules[] = {
+        {.conditions = conditions, .condition_count = 1, .user.permissions = &template, .adds_up = true},
+        {.conditions = conditions + 1, .condition_count = 1, .user.permissions = &template, .adds_up = true}};
     struct oidc_issuer issuer = {.name = SLICE_LIT("https://i"),
                                  .audiences = {&audience, 1},
                                  .algorithms = OIDC_ALGORITHMS,
@@ -73,7 +75,8 @@ static bool judge(slice text)
                                  .rules = rules,
                                  .rule_count = 2};
     struct permissions_config permissions;
-    const struct oidc_issuer *named = oidc_issuer_of(&(struct oidc_config){&issuer, 1}, text);
+    const struct oidc_issuer *named =
+        oidc_issuer_of(&(struct oidc_config){.issuers = &issuer, .issuer_count = 1}, text);
     struct oidc_token *t = oidc_token_new(text, &issuer, the_keys());
     fuzz_check(t != NULL);
     oidc_token_verify(t);
@@ -81,7 +84,8 @@ static bool judge(slice text)
     if (oidc_token_accept(t, &issuer, NOW)) {
         fuzz_check(named == &issuer && t->expires > NOW && t->user.len > 0);
         fuzz_check(slice_eq(oidc_find_token(text), text) || text.ptr[0] != 'e');
-        if (oidc_rule_for(&issuer, t) != NULL && oidc_permissions_for(&template, &issuer, t, &permissions))
+        const struct oidc_rule *rule = oidc_rule_for(&issuer, t);
+        if (rule != NULL && oidc_permissions_for(rule, &issuer, t, &permissions))
             check_permissions(&permissions);
     }
     for (const char *c = t->reason; *c != '\0'; c++)

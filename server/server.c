@@ -406,7 +406,7 @@ static bool make_host(struct server *s, char *err)
     h->oidc_keys = oidc_service_new(h->env, h->log, evict_withdrawn_keys, h);
     if (h->oidc_keys == NULL)
         return server_fail(err, "out of memory");
-    oidc_service_configure(h->oidc_keys, s->options->oidc);
+    oidc_service_configure(h->oidc_keys, s->options->oidc, s->options->jetstream.store_dir);
     server_take_dial_reports(h, s->options);
     if (!link_settings_apply(h, s->settings, &s->control))
         return server_fail(err, "out of memory");

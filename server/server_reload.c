@@ -302,7 +302,7 @@ bool server_reload(struct server *s, struct options *options, char *err)
     server_take_dial_reports(&s->host, options);
     if (!link_settings_apply(&s->host, settings, &s->control))
         log_err(server_log(s), "out of memory: connections to other servers keep their old settings");
-    oidc_service_configure(s->host.oidc_keys, options->oidc);
+    oidc_service_configure(s->host.oidc_keys, options->oidc, options->jetstream.store_dir);
     imports_publish(&s->imports, accounts, s->host.loops);
     jwt_accounts_commit(s->jwt_accounts, jwt_accounts);
     claims_reloaded(s->claims);

@@ -39,10 +39,13 @@ bool auth_identity_text(const struct auth_request *req, char *to, size_t size)
 {
     uint8_t quoted[QUOTED_MAX];
     struct codec_out out = codec_out_on(quoted, sizeof(quoted));
-    const char *kind = req->nkey.len > 0 ? "Nkey" : req->user.len > 0 ? "User" : NULL;
+    const bool name_is_token =
+        oidc_find_token(req->user).ptr == req->user.ptr && slice_starts(req->user, SLICE_LIT("ey"));
+    const char *kind = req->nkey.len > 0 ? "Nkey" : req->user.len > 0 && !name_is_token ? "User" : NULL;
     if (kind == NULL) {
-        snprintf(to, size, "%s", req->token.len > 0 ? "Token \"[REDACTED]\"" : "User \"N/A\"");
-        return req->token.len > 0;
+        const bool has_token = req->token.len > 0 || name_is_token;
+        snprintf(to, size, "%s", has_token ? "Token \"[REDACTED]\"" : "User \"N/A\"");
+        return has_token;
     }
     codec_quote(&out, slice_first(req->nkey.len > 0 ? req->nkey : req->user, 90));
     snprintf(to, size, "%s %.*s", kind, (int)codec_out_slice(&out).len, quoted);
@@ -432,8 +435,15 @@ static const struct oidc_issuer *find_bearer(const struct accounts *t, const str
     return NULL;
 }
 
-static enum auth_verdict refuse_bearer(struct auth *a, const char *why)
+bool auth_has_bearer(const struct accounts *t, const struct auth_request *req)
 {
+    slice text;
+    return find_bearer(t, req, &text) != NULL;
+}
+
+static enum auth_verdict refuse_bearer(struct auth *a, enum auth_refusal refusal, const char *why)
+{
+    a->refusal = refusal;
     snprintf(a->debug, sizeof a->debug, "%s", why);
     return refuse(a);
 }
@@ -443,11 +453,12 @@ static enum auth_verdict by_bearer(struct auth *a, const struct accounts *t, con
 {
     a->reason = AUTH_OIDC;
     if (issuer == NULL)
-        return refuse_bearer(a, "its issuer is no longer configured");
+        return refuse_bearer(a, AUTH_TOKEN_CLAIMS, "its issuer is no longer configured");
     if (req->oidc_keys == NULL)
-        return refuse_bearer(a, "only clients may log in with one");
+        return refuse_bearer(a, AUTH_TOKEN_UNFIT, "only clients may log in with one");
     if (req->tls_map)
-        return refuse_bearer(a, "this listener has verify_and_map, so a certificate must name the user");
+        return refuse_bearer(a, AUTH_TOKEN_UNFIT,
+                             "this listener has verify_and_map, so a certificate must name the user");
     struct oidc_keys *keys = req->oidc_keys->keys(req->oidc_keys, issuer);
     a->bearer_keys = oidc_keys_fingerprint(keys);
     a->bearer = oidc_token_new(text, issuer, keys);
@@ -469,9 +480,9 @@ static bool compile_permissions(struct auth *a, const struct oidc_rule *rule,
     struct permissions_config config;
     slice invalid;
     *out = NULL;
-    if (rule->user.permissions == NULL)
+    if (rule->user.permissions == NULL && oidc_next_added(issuer, rule, a->bearer) == NULL)
         return true;
-    if (!oidc_permissions_for(rule->user.permissions, issuer, a->bearer, &config))
+    if (!oidc_permissions_for(rule, issuer, a->bearer, &config))
         return false;
     config.seed = a->request->seed;
     *out = permissions_new(&config, &invalid);
@@ -487,20 +498,25 @@ static enum auth_verdict judge_bearer(struct auth *a, const struct accounts *t,
     a->oidc.keys_time = token->keys_time;
     a->oidc.unknown_key = token->proof == OIDC_NO_KEY;
     a->oidc.stale = token->proof != OIDC_PROVEN ? issuer : NULL;
-    const struct oidc_rule *rule =
-        oidc_token_accept(token, issuer, a->request->now) ? oidc_rule_for(issuer, token) : NULL;
+    if (!oidc_token_accept(token, issuer, a->request->now) && !token->only_expired)
+        return refuse_bearer(a, token->claims == NULL ? AUTH_TOKEN_SIGNATURE : AUTH_TOKEN_CLAIMS,
+                             token->reason);
+    const struct oidc_rule *rule = oidc_rule_for(issuer, token);
     if (rule == NULL)
-        return refuse_bearer(a, token->reason);
+        return refuse_bearer(a, AUTH_TOKEN_NO_RULE, token->reason);
     struct account *account = accounts_find(t, rule->user.account);
     if (account == NULL)
-        return refuse_bearer(a, "the account of its rule does not exist");
+        return refuse_bearer(a, AUTH_TOKEN_UNFIT, "the account of its rule does not exist");
     if ((rule->user.connection_types & a->request->connection_type) == 0)
-        return refuse_bearer(a, "its rule does not allow this connection type");
+        return refuse_bearer(a, AUTH_TOKEN_UNFIT, "its rule does not allow this connection type");
     if (lacks_proxy(a, rule->user.proxy_required))
-        return refuse_bearer(a, "its rule requires a proxy");
+        return refuse_bearer(a, AUTH_TOKEN_UNFIT, "its rule requires a proxy");
     if (!compile_permissions(a, rule, issuer, &permissions))
-        return refuse_bearer(a, token->reason);
-    if (accept(a, account, permissions, NULL) == AUTH_OK) {
+        return refuse_bearer(a, AUTH_TOKEN_UNFIT, token->reason);
+    if (token->only_expired) { /* It is judged last, because only a token that lacks nothing else is retried.
+                                */
+        refuse_bearer(a, AUTH_TOKEN_EXPIRED, token->reason);
+    } else if (accept(a, account, permissions, NULL) == AUTH_OK) {
         /* The rate limits must not confuse it with a configured user, or with another issuer's. */
         snprintf(a->oidc.identity, sizeof a->oidc.identity, "%016" PRIx64 "%.*s", a->bearer_lane,
                  (int)token->user.len, (const char *)token->user.ptr);
@@ -521,13 +537,22 @@ static bool has_other_keys(const struct auth *a, const struct oidc_issuer *issue
     return other;
 }
 
+/* Adds to a refusal's reason whose token it is. Only a right signature vouches for the user's name. */
+static void name_refused(struct auth *a, const struct oidc_issuer *issuer)
+{
+    const size_t len = strlen(a->debug);
+    const struct oidc_value *user = oidc_token_claim(a->bearer, issuer, issuer->user_claim);
+    snprintf(a->debug + len, sizeof a->debug - len, " (issuer %s%s%s)", oidc_quote(issuer->name).text,
+             user != NULL ? ", user " : "", user != NULL ? oidc_quote(user->text).text : "");
+}
+
 static enum auth_verdict finish_bearer(struct auth *a, const struct accounts *t)
 {
     if (a->generation != accounts_generation(t) ||
         has_other_keys(a, &accounts_oidc(t)->issuers[a->bearer_issuer]))
         a->verdict = AUTH_AGAIN;
-    else
-        judge_bearer(a, t, &accounts_oidc(t)->issuers[a->bearer_issuer]);
+    else if (judge_bearer(a, t, &accounts_oidc(t)->issuers[a->bearer_issuer]) == AUTH_REFUSED)
+        name_refused(a, &accounts_oidc(t)->issuers[a->bearer_issuer]);
     a->no_memory |= arena_failed(a->bearer->arena);
     oidc_token_free(a->bearer);
     a->bearer = NULL;

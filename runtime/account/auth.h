@@ -81,9 +81,23 @@ enum auth_reason {
     AUTH_OIDC,   /* an OIDC token decides, so no auth callout may be asked; with AUTH_OK, too */
 };
 
+/* Why a login was refused, for the metrics. X(name, label) */
+#define AUTH_REFUSALS(X)                       \
+    X(AUTH_WRONG_CREDENTIALS, "credentials")   \
+    X(AUTH_TOKEN_SIGNATURE, "token_signature") \
+    X(AUTH_TOKEN_CLAIMS, "token_claims")       \
+    X(AUTH_TOKEN_NO_RULE, "token_no_rule")     \
+    X(AUTH_TOKEN_UNFIT, "token_unfit")         \
+    X(AUTH_TOKEN_EXPIRED, "token_expired")     \
+    X(AUTH_KEYS_UNAVAILABLE, "issuer_keys_unavailable")
+#define AUTH_REFUSAL_NAME(name, label) name,
+enum auth_refusal { AUTH_REFUSALS(AUTH_REFUSAL_NAME) AUTH_REFUSAL_KINDS };
+#undef AUTH_REFUSAL_NAME
+
 struct auth {
     enum auth_verdict verdict;
-    enum auth_reason reason; /* with AUTH_REFUSED */
+    enum auth_reason reason;   /* with AUTH_REFUSED */
+    enum auth_refusal refusal; /* with AUTH_REFUSED */
     bool no_memory; /* with AUTH_REFUSED: an allocation has failed, so the credentials may be right */
     /* The trusted proxy that it came through, or empty. With AUTH_AGAIN, too: put it into the request. */
     char proxy[PROXY_KEY_TEXT];
@@ -142,6 +156,9 @@ static inline slice auth_oidc_user(const struct auth *a)
     return a->verdict == AUTH_OK && a->reason == AUTH_OIDC ? slice_from(a->user, AUTH_OIDC_PREFIX)
                                                            : SLICE_EMPTY;
 }
+
+/* [online] Returns whether an OIDC token decides about the request, so that no password is checked. */
+bool auth_has_bearer(const struct accounts *t, const struct auth_request *req);
 
 /* [loop, online] Begin; returns a->verdict. */
 enum auth_verdict auth_begin(struct auth *a, const struct accounts *t, const struct auth_request *req,

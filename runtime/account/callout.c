@@ -255,6 +255,7 @@ static enum login_verdict judge_configured(struct callout_answer *a, const struc
         fail(a, "user JWT generated invalid permissions");
         return LOGIN_REFUSED;
     }
+    claimed_mark_grants(*perms, u);
     login_take_callout_limits(out, &u->user.limits);
     out->expires = u->expires;
     if (left > 0 && (out->expires == 0 || asked->now + left < out->expires))

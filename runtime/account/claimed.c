@@ -1,5 +1,6 @@
 #include "account/claimed.h"
 
+#include "account/grants.h"
 #include "account/callout.h"
 #include <midge/subject.h>
 #include <stdio.h>
@@ -309,4 +310,12 @@ struct permissions *claimed_permissions(const struct claim_permissions *p, bool 
     struct permissions *made = permissions_new(&config, NULL);
     free(items);
     return made;
+}
+
+void claimed_mark_grants(struct permissions *p, const struct jwt *user)
+{
+    for (size_t i = 0; p != NULL && i < user->tags.count; i++) {
+        if (slice_eq_str(user->tags.items[i], GRANTS_TAG))
+            permissions_mark_grants(p);
+    }
 }

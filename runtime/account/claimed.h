@@ -30,6 +30,8 @@ bool claimed_mappings_check(const struct jwt *t, char err[MAPPING_ERROR_MAX]);
  * same account nobody may ask that one. */
 struct permissions *claimed_permissions(const struct claim_permissions *p, bool with_service, uint64_t seed,
                                         bool *none);
+/* Marks new permissions, which may be NULL, if the user JWT has GRANTS_TAG. */
+void claimed_mark_grants(struct permissions *p, const struct jwt *user);
 bool claimed_has_rules(const struct claim_permissions *p);
 
 #endif

@@ -143,6 +143,7 @@ static enum login_verdict make_permissions(const struct judge *j, struct permiss
     const struct account_claims *a = &j->account->account;
     const struct claim_permissions *rules = claimed_has_rules(&made) ? &made : &a->defaults;
     *perms = ok ? claimed_permissions(rules, a->callout.users.count > 0, j->ask->seed, &none) : NULL;
+    claimed_mark_grants(*perms, j->user);
     arena_free(arena);
     return *perms != NULL || none ? LOGIN_OK : refuse(j, "User JWT generated invalid permissions");
 }

@@ -131,6 +131,43 @@ slice permissions_json(const struct permissions *p)
     return codec_out_slice(&p->json);
 }
 
+/* Returns false on allocation failure. */
+static bool find_inbox_prefix(struct permissions *p, const struct permission_list *allow)
+{
+    p->inbox_prefix.grow = grow_text;
+    if (permissions_receive(p, SLICE_LIT("_INBOX.*.*"), SLICE_EMPTY))
+        return true;
+    for (size_t i = 0; i < allow->count && p->inbox_prefix.len == 0; i++) {
+        const slice subject = allow->items[i].subject;
+        if (slice_starts(subject, SLICE_LIT("_INBOX")) && allow->items[i].queue.len == 0 &&
+            slice_eq_str(slice_from(subject, subject.len - 2), ".>") &&
+            codec_subject_is_literal(slice_first(subject, subject.len - 2)))
+            codec_out_put(&p->inbox_prefix, slice_first(subject, subject.len - 2));
+    }
+    return codec_out_ok(&p->inbox_prefix);
+}
+
+slice permissions_inbox_prefix(const struct permissions *p)
+{
+    return p == NULL ? SLICE_EMPTY : codec_out_slice(&p->inbox_prefix);
+}
+
+bool permissions_have_grants(const struct permissions *p)
+{
+    return p != NULL && p->has_grants;
+}
+
+void permissions_mark_grants(struct permissions *p)
+{
+    p->has_grants = true;
+}
+
+bool permissions_name_reply(const struct permissions *p, slice subject)
+{
+    return p != NULL && p->replies != NULL && subject.len > 0 &&
+           subject_set_ask(p->replies, subject, SLICE_EMPTY).plain;
+}
+
 static int64_t or_default(int64_t value, int64_t fallback)
 {
     return value == 0 ? fallback : value;
@@ -150,13 +187,15 @@ struct permissions *permissions_new(const struct permissions_config *cfg, slice 
     p->max_responses = or_default(cfg->max_responses, PERMISSIONS_RESPONSES_DEFAULT);
     p->response_ns = or_default(cfg->response_ns, PERMISSIONS_RESPONSE_NS_DEFAULT);
     p->seed = cfg->seed;
+    p->has_grants = cfg->has_grants;
     struct permission_rules publish = cfg->publish, subscribe = cfg->subscribe;
     publish.restricted = publish.restricted || cfg->responses;
     subscribe.restricted = false; /* an empty subscribe list is always an absent one */
     p->read_rules.grow = grow_text;
     read_rules_write(&p->read_rules, &subscribe);
     if (!compile_rules(&publish, &p->publish, bad) || !compile_rules(&subscribe, &p->subscribe, bad) ||
-        !write_json(p, cfg) || !codec_out_ok(&p->read_rules)) {
+        (cfg->replies.count > 0 && !compile_list(&cfg->replies, &p->replies, bad)) ||
+        !find_inbox_prefix(p, &subscribe.allow) || !write_json(p, cfg) || !codec_out_ok(&p->read_rules)) {
         permissions_unref(p);
         return NULL;
     }
@@ -179,6 +218,8 @@ void permissions_unref(struct permissions *p)
     subject_set_free(p->publish.deny);
     subject_set_free(p->subscribe.allow);
     subject_set_free(p->subscribe.deny);
+    subject_set_free(p->replies);
+    free(p->inbox_prefix.ptr);
     free(p->json.ptr);
     free(p->read_rules.ptr);
     free(p);

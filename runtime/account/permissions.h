@@ -44,6 +44,9 @@ enum {
 struct permissions_config {
     struct permission_rules publish;
     struct permission_rules subscribe;
+    struct permission_list replies; /* reply_subjects, which delivery/targets.h treats like inboxes */
+    bool has_grants;                /* The allow lists include the subjects of grants (grants.h). */
+    bool shares_inbox;              /* The grants have added "_INBOX.>" as the last subscribe entry. */
     bool responses; /* allow_responses; with it and no publish allow list nothing else may be published */
     int64_t max_responses; /* 0: default; negative: unlimited */
     int64_t response_ns;   /* 0: default; negative: unlimited */
@@ -65,6 +68,17 @@ void permissions_unref(struct permissions *p);
 
 /* The JSON object by which a user is told what it may do; good while p is. */
 slice permissions_json(const struct permissions *p);
+
+/* [any] Returns whether the lists come from grants. The targets and the stream origins that such a user names
+ * are always checked. p may be NULL. */
+bool permissions_have_grants(const struct permissions *p);
+/* Sets that mark on permissions that no other thread has seen yet. */
+void permissions_mark_grants(struct permissions *p);
+/* [any] Returns whether `reply_subjects` has the subject. p may be NULL. */
+bool permissions_name_reply(const struct permissions *p, slice subject);
+/* [any] Returns the first inbox prefix that the subscribe list allows, if it does not allow "_INBOX" itself,
+ * and otherwise an empty slice. The permissions own it, and may be NULL. */
+slice permissions_inbox_prefix(const struct permissions *p);
 
 /* ---- publishing ---- */
 

@@ -18,6 +18,9 @@ struct permissions {
     _Atomic int64_t refs;
     struct compiled_rules publish;
     struct compiled_rules subscribe;
+    struct subject_set *replies; /* NULL: none */
+    struct codec_out inbox_prefix;
+    bool has_grants;
     uint64_t seed;
     bool responses;
     int64_t max_responses; /* negative: unlimited */

@@ -269,6 +269,7 @@ static bool add_bool(struct parser *p, const struct cfg_item *item)
         return out_of_memory(p);
     uint8_t c = item->text.ptr[0] | 0x20, d = item->text.ptr[1] | 0x20;
     v->boolean = c == 't' || c == 'y' || (c == 'o' && d == 'n');
+    v->written = arena_copy(p->shared->arena, item->text);
     return set_value(p, v);
 }
 
@@ -313,6 +314,7 @@ static bool add_integer(struct parser *p, const struct cfg_item *item)
         return out_of_memory(p);
     n *= factor;
     v->integer = (int64_t)(negative ? 0 - n : n);
+    v->written = arena_copy(p->shared->arena, item->text);
     return set_value(p, v);
 }
 

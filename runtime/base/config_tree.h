@@ -59,6 +59,7 @@ struct cfg_value {
     size_t weight;  /* about its size in bytes when written out */
     const char *file;
     int line, col; /* of its key when in a map, else its own */
+    slice written; /* of CFG_INTEGER and CFG_BOOL: the text, such as 0042 or NO; may be empty */
     union {
         slice string; /* of CFG_DATETIME, too: RFC 3339; a NUL follows it */
         int64_t integer;

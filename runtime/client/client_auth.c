@@ -238,6 +238,8 @@ static void close_unchecked(struct client *c, const struct auth_attempt *t)
         client_log(c, LOG_WRN, "OIDC token cannot be checked now: %s", t->auth.debug);
     else
         client_log(c, LOG_DBG, "Authentication Timeout");
+    if (lacks_keys && !t->reload)
+        atomic_fetch_add(&c->host->refused_logins[AUTH_KEYS_UNAVAILABLE], 1);
     if (!t->reload)
         client_err(c, "%s", lacks_keys ? "Issuer Keys Unavailable" : "Authentication Timeout");
     client_close(c, CLOSE_AUTH_TIMEOUT);
@@ -473,6 +475,7 @@ static void attempt_login(struct client *c, struct auth_attempt *t)
     slice name = auth_guessed_name(accounts_now(&c->host->accounts), &t->request);
     t->entry = (struct login_entry){.done = end_delay, .ctx = t};
     if (!guesses_must_wait(&c->host->guesses, c->ip, name, l->now) ||
+        auth_has_bearer(accounts_now(&c->host->accounts), &t->request) ||
         !login_queue_delay(&client_loop(c)->logins, l, &t->entry)) {
         attempt(c, t);
         return;

@@ -3,7 +3,8 @@
 
 #include <stdlib.h>
 
-#define INFO_MAX 65536 /* connect_urls of a large cluster fit */
+#define INFO_MAX         65536 /* connect_urls of a large cluster fit */
+#define INBOX_PREFIX_MAX 1024
 
 /* 11 random bytes in unpadded URL-safe base64. */
 static void make_nonce(struct env *env, char nonce[16])
@@ -68,6 +69,27 @@ static void fill(struct client *c, struct codec_info *info, enum client_info_kin
     }
 }
 
+/* Adds members to the INFO line in `out` if the client has grants, or needs an inbox prefix. */
+static void add_permissions(const struct client *c, struct codec_out *out)
+{
+    const slice prefix = permissions_inbox_prefix(c->principal.perms);
+    const bool has_prefix = prefix.len > 0 && prefix.len <= INBOX_PREFIX_MAX,
+               has_grants = permissions_have_grants(c->principal.perms);
+    const uint8_t *end =
+        (has_prefix || has_grants) && codec_out_ok(out) ? memrchr(out->ptr, '}', out->len) : NULL;
+    if (end == NULL)
+        return;
+    out->len = (size_t)(end - out->ptr);
+    if (has_grants)
+        codec_out_put(out, SLICE_LIT(",\"midge_grants\":true"));
+    if (has_prefix) {
+        codec_out_put(out, SLICE_LIT(",\"midge_inbox_prefix\":"));
+        struct codec_json_writer w = codec_json_writer_on(out);
+        codec_json_string(&w, prefix);
+    }
+    codec_out_put(out, SLICE_LIT("} \r\n"));
+}
+
 void client_send_info(struct client *c, enum client_info_kind kind)
 {
     struct codec_info info = client_settings(c->host)->info;
@@ -82,6 +104,8 @@ void client_send_info(struct client *c, enum client_info_kind kind)
     fill(c, &info, kind);
     struct codec_out out = codec_out_on(buf, INFO_MAX);
     codec_info_write(&out, &info, CODEC_INFO_SPACE);
+    if (kind == INFO_CONNECTED)
+        add_permissions(c, &out);
     if (codec_out_ok(&out))
         client_send(c, codec_out_slice(&out));
     else

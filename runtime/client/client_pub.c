@@ -55,7 +55,7 @@ static __attribute__((noinline)) void send_no_responders(struct client *c, slice
 /* What the client is told is told of a traced message, too. */
 static void refuse(struct client *c, const char *what, const char *subject)
 {
-    char text[CLIENT_QUOTE_MAX + 64];
+    char text[CLIENT_QUOTE_MAX + TARGETS_REFUSAL_MAX + 64];
     struct msg_trace *trace = client_delivery(c)->trace;
     int n = snprintf(text, sizeof text, "Permissions Violation for %s %s", what, subject);
     client_err(c, "%s", text);
@@ -214,18 +214,21 @@ static __attribute__((noinline)) bool may_publish(struct client *c, slice subjec
     return false;
 }
 
-/* The users of OIDC tokens are always checked, because no program of the Go server's time depends on the gap.
+/* Users with OIDC tokens or grants are always checked, because no program of the Go server's time depends on
+ * the gap.
  */
 static bool checks_targets(const struct client *c)
 {
     return c->principal.perms != NULL &&
-           (client_settings(c->host)->hardening.check_targets || principal_oidc_login(&c->principal) != NULL);
+           (client_settings(c->host)->hardening.check_targets ||
+            principal_oidc_login(&c->principal) != NULL || permissions_have_grants(c->principal.perms));
 }
 
 __attribute__((noinline)) bool client_may_use_targets(struct client *c, const struct message *m)
 {
     char q[CLIENT_QUOTE_MAX];
-    const bool checks_reads = client_settings(c->host)->hardening.check_reads;
+    const bool checks_reads =
+        client_settings(c->host)->hardening.check_reads || permissions_have_grants(c->principal.perms);
     if (c->principal.perms == NULL || (m->hdr.len == 0 && !checks_targets(c) && !checks_reads))
         return true;
     struct targets_check check = {.permissions = c->principal.perms,
@@ -235,7 +238,11 @@ __attribute__((noinline)) bool client_may_use_targets(struct client *c, const st
         (!checks_targets(c) || targets_allowed(&check, m)) &&
         (!checks_reads || stream_reads_allowed(&check, m)))
         return true;
-    refuse(c, "Publish to", client_quote(m->subject, q));
+    /* Clients find the request by the subject, so the target follows it. */
+    char both[CLIENT_QUOTE_MAX + TARGETS_REFUSAL_MAX];
+    snprintf(both, sizeof both, "%s (%.*s)", client_quote(m->subject, q), (int)check.target_len,
+             check.refusal);
+    refuse(c, "Publish to", both);
     client_log(c, LOG_ERR, "Publish Violation - Subject %s (%s)", q, check.refusal);
     return false;
 }

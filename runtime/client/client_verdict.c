@@ -137,6 +137,19 @@ static void on_expired(void *ctx, bool account)
     client_close(c, CLOSE_AUTH_EXPIRED);
 }
 
+/* The client may have a current token at its next attempt. Clients give up after two errors that they know to
+ * be about authentication, so this one has other words. */
+static void refuse_expired(struct client *c, const struct auth_attempt *t)
+{
+    if (t->reload) {
+        on_expired(c, false);
+        return;
+    }
+    client_err(c, "Token Expired");
+    client_report(c, CLIENT_REFUSED, close_reason_text(CLOSE_AUTH_EXPIRED), false);
+    client_close(c, CLOSE_AUTH_EXPIRED);
+}
+
 /* Who was in by a token that the account takes back; new ones are refused like all others. */
 static bool is_dismissed(struct client *c, const struct auth_attempt *t)
 {
@@ -198,14 +211,19 @@ void client_conclude(struct client *c, struct auth_attempt *t)
     if (has_moved(c, t))
         return;
     if (t->auth.verdict != AUTH_OK || (t->again && t->auth.account != c->principal.account)) {
-        if (!t->reload && t->request.password.len + t->request.token.len > 0) {
+        if (!t->reload)
+            atomic_fetch_add(&c->host->refused_logins[t->auth.refusal], 1);
+        /* A signature cannot be guessed, and all tokens of an address would count as one user. */
+        if (!t->reload && t->auth.reason != AUTH_OIDC && t->request.password.len + t->request.token.len > 0) {
             client_fill_request(c, &t->request); /* A reload may have replaced the settings. */
             guesses_add(&c->host->guesses, c->ip,
                         auth_guessed_name(accounts_now(&c->host->accounts), &t->request), c->conn.loop->now);
         }
         if (t->auth.certificate)
             t->request.user = t->auth.unnamed->name;
-        if (!is_dismissed(c, t))
+        if (t->auth.refusal == AUTH_TOKEN_EXPIRED && !t->again)
+            refuse_expired(c, t);
+        else if (!is_dismissed(c, t))
             refuse_as(c, &t->request, reason_of(&t->auth), t->refusal);
         auth_cancel(&t->auth, &c->conn.loop->reader);
         return;

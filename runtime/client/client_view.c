@@ -1,5 +1,6 @@
 #include "client/client_view.h"
 
+#include "account/oidc/rules.h"
 #include "client/client_private.h"
 #include "interest/shared_queue.h"
 #include "net/tls.h"
@@ -63,6 +64,16 @@ static void copy_strings(struct client_view *v, const struct client *c, struct c
         v->jwt = keep(arena, said == NULL || secret ? SLICE_EMPTY : said->jwt);
         v->tags = keep_tags(arena, &client_login_of(c)->user->tags);
         v->issuer_key = keep(arena, client_login_of(c)->user->issuer);
+    }
+    const struct login *bearer = principal_oidc_login(&c->principal);
+    const struct oidc_issuer *issuer =
+        bearer == NULL ? NULL
+                       : oidc_find_fingerprint(accounts_oidc(accounts_now(&c->host->accounts)),
+                                               bearer->oidc_rule, &v->oidc_rule);
+    if (issuer != NULL) {
+        v->oidc_issuer = keep(arena, issuer->name);
+        v->oidc_rule++;
+        v->oidc_expires = bearer->expires;
     }
     if (said != NULL) {
         slice *name = c->speech != NULL ? &v->mqtt_client : &v->name;

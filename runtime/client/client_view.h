@@ -51,6 +51,9 @@ struct client_view {
     uint64_t sub_count;
     slice ip, name, mqtt_client, lang, version, tls_version, tls_cipher, user, account;
     slice jwt, issuer_key, account_tag; /* operator mode; account_tag: its name else */
+    slice oidc_issuer;                  /* empty: no OIDC token has admitted it */
+    size_t oidc_rule;                   /* that has decided, from 1 */
+    int64_t oidc_expires;               /* Unix seconds */
     slice tags;                         /* of its JWT, as a JSON array; empty: none */
     slice proxy;                        /* key of the trusted proxy that it came through */
     struct client_sub_block *subs;      /* what was copied of them */

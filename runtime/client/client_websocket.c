@@ -1,4 +1,5 @@
 /* Clients that come over WebSocket. */
+#include "account/oidc/token.h"
 #include "client/client_private.h"
 
 #include "websocket/upgrade.h"
@@ -35,8 +36,12 @@ struct codec_connect client_with_cookies(const struct client *c, struct codec_co
                          [WEBSOCKET_COOKIE_USER] = &o.user,
                          [WEBSOCKET_COOKIE_PASSWORD] = &o.pass,
                          [WEBSOCKET_COOKIE_TOKEN] = &o.auth_token};
+    /* An OIDC token decides alone, so one in a cookie must not override the credentials of the CONNECT. */
+    const struct oidc_config *oidc = accounts_oidc(accounts_now(&c->host->accounts));
+    const bool has_own =
+        o.pass.len + o.auth_token.len + o.nkey.len + o.jwt.len > 0 || oidc_issuer_of(oidc, o.user) != NULL;
     for (int i = 0; i < WEBSOCKET_COOKIES; i++) {
-        if (to[i]->len == 0)
+        if (to[i]->len == 0 && !(has_own && oidc_issuer_of(oidc, c->cookies->values[i]) != NULL))
             *to[i] = c->cookies->values[i];
     }
     return o;

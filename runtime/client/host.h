@@ -167,6 +167,7 @@ struct client_host {
     struct ocsp *ocsp;            /* for who makes TLS contexts: server/ocsp/ocsp.h */
     struct oidc_key_source *oidc_keys;
     struct guesses guesses;
+    _Atomic uint64_t refused_logins[AUTH_REFUSAL_KINDS]; /* of clients and leaf nodes */
 };
 
 /* Returns the share of a loop that serves connections. */

@@ -316,7 +316,7 @@ const char *login_record_refusal(struct login_record_check *c)
     if (r.callout.len > 0)
         return check_callout_user(c, t, &r);
     if (r.oidc != 0)
-        return oidc_has_fingerprint(accounts_oidc(t), r.oidc)
+        return oidc_find_fingerprint(accounts_oidc(t), r.oidc, &(size_t){0}) != NULL
                    ? NULL
                    : refuse_unknown(c, &r, "the OIDC rule that admitted its user was changed or removed");
     if (c->configured || r.nkey.len > 0)

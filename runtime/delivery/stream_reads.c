@@ -94,16 +94,19 @@ static bool may_call(const struct permissions *p, const struct copied *o, const 
     return allowed;
 }
 
-/* The last two calls have their filter in the subject, so permissions can narrow them. */
+/* Two of the calls have their filter in the subject, so permissions can narrow them. */
 static bool may_read(const struct permissions *p, const struct copied *o, slice filter)
 {
     filter = filter.len > 0 ? filter : SLICE_LIT(">");
-    return may_call(p, o, ".STREAM.MSG.GET.", "", SLICE_EMPTY) ||
-           may_call(p, o, ".DIRECT.GET.", "", SLICE_EMPTY) ||
-           may_call(p, o, ".CONSUMER.CREATE.", "", SLICE_EMPTY) ||
+    const bool may_get = may_call(p, o, ".STREAM.MSG.GET.", "", SLICE_EMPTY) ||
+                         may_call(p, o, ".DIRECT.GET.", "", SLICE_EMPTY) ||
+                         may_call(p, o, ".DIRECT.GET.", ".", filter);
+    /* A copy has a consumer at its origin, which can drain a queue. With grants, that is a right of its own.
+     */
+    return (may_get && !permissions_have_grants(p)) || may_call(p, o, ".CONSUMER.CREATE.", "", SLICE_EMPTY) ||
            may_call(p, o, ".CONSUMER.CREATE.", ".*", SLICE_EMPTY) ||
            may_call(p, o, ".CONSUMER.DURABLE.CREATE.", ".*", SLICE_EMPTY) ||
-           may_call(p, o, ".CONSUMER.CREATE.", ".*.", filter) || may_call(p, o, ".DIRECT.GET.", ".", filter);
+           may_call(p, o, ".CONSUMER.CREATE.", ".*.", filter);
 }
 
 /* A copy through an existing consumer gets whatever is delivered on that subject, whatever its own filters.
@@ -121,11 +124,20 @@ static bool may_copy(struct targets_check *c, const struct copied *o)
     return o->consumer.deliver_subject.len == 0 || may_capture(c, SLICE_EMPTY, o->consumer.deliver_subject);
 }
 
+/* A mirror replies to direct gets in its origin's name, so whoever purges it changes what others read. */
+static bool may_mirror(struct targets_check *c, const struct copied *o)
+{
+    return may_copy(c, o) && (!permissions_have_grants(c->permissions) ||
+                              may_call(c->permissions, o, ".STREAM.UPDATE.", "", SLICE_EMPTY) ||
+                              targets_refuse(c, "mirror of", o->name,
+                                             "with grants, only a user who manages a stream may mirror it"));
+}
+
 static bool may_configure(struct targets_check *c, const struct reader *r)
 {
     bool has_default_subject = r->subjects.count == 0 && !r->has_mirror && r->sources.count == 0;
     bool allowed = (!has_default_subject || may_capture(c, r->name, r->name)) &&
-                   (!r->has_mirror || may_copy(c, &r->mirror));
+                   (!r->has_mirror || may_mirror(c, &r->mirror));
     for (size_t i = 0; allowed && i < r->subjects.count; i++)
         allowed = may_capture(c, r->name, r->subjects.items[i]);
     for (size_t i = 0; allowed && i < r->sources.count; i++)

@@ -10,7 +10,8 @@
 
 /* Returns false if the message creates or updates a stream with a subject that the publisher may not wholly
  * subscribe to, or with a mirror or source of messages that it may not request itself. A bucket, an object
- * store and a stream of MQTT may have their own subjects. A restore needs the right to read everything. */
+ * store and a stream of MQTT may have their own subjects. A restore needs the right to read everything. With
+ * grants, a copy needs the right to create consumers of its origin, and a mirror the right to update it. */
 bool stream_reads_allowed(struct targets_check *, const struct message *);
 
 #endif

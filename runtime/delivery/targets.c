@@ -23,6 +23,7 @@ bool targets_refuse(struct targets_check *c, const char *what, slice subject, co
     for (size_t i = 0; i < len; i++) /* A JSON string may have line breaks. */
         quoted[i] = (char)(subject.ptr[i] < ' ' ? '?' : subject.ptr[i]);
     snprintf(c->refusal, sizeof c->refusal, "%s \"%.*s\": %s", what, (int)len, quoted, rule);
+    c->target_len = strlen(what) + strnlen(quoted, len) + strlen(" \"\"");
     return false;
 }
 
@@ -74,8 +75,9 @@ static bool is_servers_inbox(slice subject)
 static bool may_receive_on(struct targets_check *c, const char *what, slice subject)
 {
     subject = reply_prefix_strip(subject);
-    return (slice_starts(subject, SLICE_LIT("_INBOX")) &&
-            permissions_receive(c->permissions, subject, SLICE_EMPTY)) ||
+    const bool is_inbox = slice_starts(subject, SLICE_LIT("_INBOX")) ||
+                          (permissions_name_reply(c->permissions, subject) && !overlaps_api(subject));
+    return (is_inbox && permissions_receive(c->permissions, subject, SLICE_EMPTY)) ||
            (c->is_server && is_servers_inbox(subject)) || may_relay_to(c, what, subject);
 }
 
@@ -217,6 +219,20 @@ static slice header_of(slice hdr, const char *name)
     return codec_headers_get(hdr, slice_str(name), &value) ? value : SLICE_EMPTY;
 }
 
+/* One message can roll up a whole bucket or object store, so a user with grants must be allowed to write all
+ * of it. */
+static bool may_roll_up(struct targets_check *c, const struct message *m)
+{
+    const slice rollup = header_of(m->hdr, "Nats-Rollup");
+    slice rest = m->subject, space, bucket;
+    if (rollup.len == 0 || slice_eq_str(rollup, "sub") || !permissions_have_grants(c->permissions) ||
+        !codec_subject_token(&rest, &space) || !codec_subject_token(&rest, &bucket) ||
+        !(slice_eq_str(space, "$KV") || slice_eq_str(space, "$O")))
+        return true;
+    return check_below(c, may_publish, "rollup of", slice_first(m->subject, space.len + 1 + bucket.len),
+                       ".>");
+}
+
 bool targets_allowed(struct targets_check *c, const struct message *m)
 {
     static const char *const calls[] = {".CONSUMER.CREATE.", ".CONSUMER.DURABLE.CREATE.", ".STREAM.CREATE.",
@@ -224,7 +240,7 @@ bool targets_allowed(struct targets_check *c, const struct message *m)
     if (permissions_publish_all(c->permissions, SLICE_LIT(">")))
         return true;
     if (!may_reply_on(c, m->reply) || !may_reply_on(c, header_of(m->hdr, TARGETS_RESPONSE_TOPIC)) ||
-        !may_publish(c, "schedule target", header_of(m->hdr, "Nats-Schedule-Target")))
+        !may_publish(c, "schedule target", header_of(m->hdr, "Nats-Schedule-Target")) || !may_roll_up(c, m))
         return false;
     if (targets_is_call(m->subject, ".STREAM.RESTORE."))
         return targets_refuse(c, "request", m->subject,

@@ -2,8 +2,8 @@
  *
  * These *targets* are its reply subject or MQTT response topic, the target of a schedule, a consumer's
  * deliver subject, and a stream's `republish` destination and external prefixes. The Go server checks no
- * permission for them, so only `hardening.check_targets` does. api_guard.h always keeps them from the API.
- * The functions run on the publisher's loop and keep nothing.
+ * permission for them, so only `hardening.check_targets`, a token or a grant does. api_guard.h always keeps
+ * them from the API. The functions run on the publisher's loop and keep nothing.
  */
 #ifndef DELIVERY_TARGETS_H
 #define DELIVERY_TARGETS_H
@@ -24,11 +24,13 @@ struct targets_check {
     const struct share *share;             /* of its account; may be NULL */
     bool is_server;                        /* a leaf node, which has the servers' reply subjects too */
     char refusal[TARGETS_REFUSAL_MAX];     /* output, for the log: the target and the rule */
+    size_t target_len;                     /* output: the bytes of `refusal` that name the target */
 };
 
-/* Returns whether the publisher may use every target itself. A reply or deliver subject may also be an inbox
- * that it may subscribe to. No target may lead into the JetStream API. A request whose targets cannot be read
- * is refused, and so are a restore and a mirror, source or transform for one of MQTT's streams. */
+/* Returns whether the publisher may use every target itself. A reply or deliver subject may also be an inbox,
+ * or one of its `reply_subjects`, that it may subscribe to. No target may lead into the JetStream API. A
+ * request whose targets cannot be read is refused, and so are a restore and a mirror, source or transform for
+ * one of MQTT's streams. */
 bool targets_allowed(struct targets_check *c, const struct message *m);
 
 /* Returns false if the headers name an MQTT response topic that leads to the JetStream API (api_guard.h). */

@@ -7,6 +7,7 @@
 #include "server/cli/settings.h"
 
 #include <midge/headers.h>
+#include <midge/subject.h>
 
 enum { API_UNAVAILABLE = 10008 };
 #define RETRY_PAUSE  (CLI_SECOND / 4)
@@ -150,6 +151,18 @@ static bool is_missing(slice page, slice item)
     return false;
 }
 
+/* Returns whether the user's publish list, as the server has sent it, allows a request. */
+static bool is_allowed(slice publish, slice suffix)
+{
+    const slice subject = cli_format("$JS.API.%.*s", CLI_S(suffix));
+    bool allowed = json_get(publish, "allow").len == 0;
+    for (struct json_walk w = json_walk_of(json_get(publish, "allow")); json_next(&w);)
+        allowed |= codec_subject_matches(json_get_text(w.value, ""), subject);
+    for (struct json_walk w = json_walk_of(json_get(publish, "deny")); json_next(&w);)
+        allowed &= !codec_subject_matches(json_get_text(w.value, ""), subject);
+    return allowed;
+}
+
 static slice list(slice what, slice suffix, slice body, const char *member, bool whole)
 {
     struct codec_out out = cli_buffer();
@@ -177,7 +190,26 @@ static slice list(slice what, slice suffix, slice body, const char *member, bool
 
 slice api_list(slice what, slice suffix, slice body, const char *member)
 {
-    return list(what, suffix, body, member, false);
+    if (!slice_eq_str(suffix, "STREAM.LIST") || !connection_has_grants())
+        return list(what, suffix, body, member, false);
+    /* Grants do not allow STREAM.LIST, which describes every stream. Their user gets those that it may see.
+     */
+    const slice publish =
+        json_get(api_optional(SLICE_LIT("$SYS.REQ.USER.INFO"), SLICE_EMPTY), "data.permissions.publish");
+    if (is_allowed(publish, suffix))
+        return list(what, suffix, body, member, false);
+    struct json_list all = json_list_new();
+    for (struct json_walk w = json_walk_of(list(what, SLICE_LIT("STREAM.NAMES"), body, member, false));
+         json_next(&w);) {
+        const slice call = cli_format("STREAM.INFO.%.*s", CLI_S(json_get_text(w.value, "")));
+        const slice info = is_allowed(publish, call) ? api_try(call, SLICE_EMPTY) : SLICE_EMPTY;
+        if (api_error(info) != 0)
+            cli_note("%.*s is not listed: %.*s", CLI_S(w.value),
+                     CLI_S(json_get_text(info, "error.description")));
+        else if (info.len > 0)
+            json_list_add(&all, info);
+    }
+    return json_list_end(&all);
 }
 
 slice api_whole_list(slice what, slice suffix, const char *member)

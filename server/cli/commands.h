@@ -47,6 +47,10 @@ extern const struct flag bench_flags[], bench_stream_flags[];
 extern const struct command bench_commands[];
 void run_bench(void);
 
+/* permissions.c */
+extern const struct flag permissions_flags[];
+void run_permissions(void);
+
 /* health.c */
 extern const struct flag health_flags[];
 void run_health(void);

@@ -2,6 +2,7 @@
 
 #include "server/cli/dial_private.h"
 #include "server/cli/interrupt.h"
+#include "server/cli/json.h"
 #include "server/cli/settings.h"
 #include "server/cli/socket.h"
 
@@ -14,6 +15,7 @@
 enum {
     SUBS_MAX = 64,
     ADDRESS_MAX = 300,
+    PREFIX_MAX = 1024,
     READ_SIZE = 65536,
     WRITE_SIZE = 65536,
     MESSAGE_MAX = 128 << 20,
@@ -42,7 +44,7 @@ static struct connection {
     const char *urls;             /* NULL: those of the settings */
     bool ignores_tls_options;
     char address[ADDRESS_MAX];
-    bool open, logged_in, reconnects, expects_denial;
+    bool open, logged_in, reconnects, expects_denial, has_grants;
     int64_t attended; /* the last time at which the command read from the socket */
     struct codec_server parser;
     struct codec_out in, out; /* on the heap; `in` is parsed from `at` on */
@@ -53,6 +55,7 @@ static struct connection {
         char *subject, *queue;
     } subs[SUBS_MAX + 1]; /* by sid */
     char *inbox;
+    char named_prefix[PREFIX_MAX + 1]; /* of inboxes, from the INFO after the login */
     unsigned long long inboxes;
     struct kept *kept, *last_kept;
     size_t kept_bytes;
@@ -162,7 +165,14 @@ static bool take_info(slice json)
         cli_fail(CLI_FAILED, "out of memory");
     struct codec_arena arena = codec_arena_on(nc.info_strings, INFO_ROOM);
     nc.info = (struct codec_info){.headers = false};
-    return codec_info_read(&nc.info, json, &arena, &error);
+    if (!codec_info_read(&nc.info, json, &arena, &error))
+        return false;
+    nc.has_grants |= nc.info.connect_info && slice_eq_str(json_get(json, "midge_grants"), "true");
+    const slice prefix = nc.info.connect_info ? json_get_text(json, "midge_inbox_prefix") : SLICE_EMPTY;
+    if (slice_starts(prefix, SLICE_LIT("_INBOX")) && prefix.len <= PREFIX_MAX &&
+        codec_subject_is_destination(prefix))
+        snprintf(nc.named_prefix, sizeof nc.named_prefix, "%.*s", CLI_S(prefix));
+    return true;
 }
 
 /* Returns the next INFO, PONG or message, and answers PINGs on the way. */
@@ -454,13 +464,34 @@ void connection_unsubscribe(unsigned sid)
     nc.subs[sid].subject = nc.subs[sid].queue = NULL;
 }
 
+/* The INFO that describes the user follows the login's PONG, and replaces the first one. */
+static void await_user_info(void)
+{
+    if (connection_info()->auth_required && slice_eq_str(nc.info.go, "midge"))
+        connection_flush();
+}
+
+bool connection_has_grants(void)
+{
+    await_user_info();
+    return nc.has_grants;
+}
+
+const char *connection_inbox_prefix(void)
+{
+    if (settings_get()->inbox_prefix != NULL)
+        return settings_get()->inbox_prefix;
+    await_user_info();
+    return nc.named_prefix[0] != '\0' ? nc.named_prefix : "_INBOX";
+}
+
 slice connection_inbox(void)
 {
     if (nc.inbox == NULL) {
         unsigned long long random[2];
         env_random(cli_env(), random, sizeof random);
         nc.inbox =
-            heap_text(cli_format("%s.%016llx%016llx", settings_get()->inbox_prefix, random[0], random[1]));
+            heap_text(cli_format("%s.%016llx%016llx", connection_inbox_prefix(), random[0], random[1]));
         subscribe_as(CONNECTION_INBOX_SID, cli_format("%s.*", nc.inbox), NULL);
     }
     return cli_format("%s.%llu", nc.inbox, ++nc.inboxes);

@@ -29,6 +29,10 @@ struct nats_message {
  * NULL, or the last refusal, or else the last failure. */
 const char *connection_try(bool login);
 bool connection_is_logged_in(void);
+/* Returns the prefix of the settings, or else the one that the server names for this user, or "_INBOX". */
+const char *connection_inbox_prefix(void);
+/* Returns whether the server says that this user has grants. */
+bool connection_has_grants(void);
 void connection_close(void);
 /* Logs in once more, on a socket that the caller then uses and closes. Returns the bytes that have already
  * arrived after the login. */

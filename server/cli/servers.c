@@ -1,4 +1,4 @@
-/* midge server ls, report and mapping. passwd.c has the other command of this group. */
+/* midge server ls, report and mapping. passwd.c and permissions.c have the other commands of this group. */
 #include "base/env.h"
 #include "interest/transform.h"
 #include "server/cli/api.h"
@@ -238,6 +238,9 @@ const struct command server_commands[] = {
     {"mapping mappings", "SOURCE DESTINATION [SUBJECT...]", run_mapping, NULL, no_connection,
      "Try a subject mapping, without a server.\nWithout SUBJECT it reads one from each line of the standard "
      "input.",
+     NULL},
+    {"permissions", "[USER]", run_permissions, permissions_flags, no_connection,
+     "Print the subjects that grants stand for.\nThe output is configuration, which the Go server reads too.",
      NULL},
     {"passwd mkpasswd pass password", "", run_passwd, passwd_flags, no_connection,
      "Print the bcrypt hash of a password.\nIt asks for the password, or reads it from the standard input.",

@@ -247,8 +247,6 @@ static void read_prefixes(struct settings *s, slice context)
     if (s->api_prefix == NULL)
         s->api_prefix = domain != NULL ? cli_str(cli_format("$JS.%s.API", domain)) : "$JS.API";
     s->inbox_prefix = setting("inbox-prefix", NULL, context, "inbox_prefix");
-    if (s->inbox_prefix == NULL)
-        s->inbox_prefix = "_INBOX";
 }
 
 const struct settings *settings_get(void)

@@ -13,9 +13,10 @@ struct settings {
     const char *urls; /* with commas between them */
     const char *user, *password, *token, *token_file, *creds, *nkey, *jwt, *seed;
     const char *cert, *key, *ca;
-    const char *name, *inbox_prefix;
-    const char *api_prefix; /* "$JS.API", or that of a domain or an import */
-    bool api_imported;      /* the prefix was given as such, so it may lead to another account */
+    const char *name;
+    const char *inbox_prefix; /* NULL: none was given (connection_inbox_prefix) */
+    const char *api_prefix;   /* "$JS.API", or that of a domain or an import */
+    bool api_imported;        /* the prefix was given as such, so it may lead to another account */
     bool tls_first;
     bool overrides_context; /* a variable replaces the server or the login of the context that --context names
                              */

@@ -46,7 +46,7 @@
       "Exit with 0 if a server is healthy.\nAn http or https URL names its monitoring port.", NULL) \
     X("token", "", NULL, NULL, NULL, "Check an OIDC token against a server's configuration.", token_commands) \
     X("server srv", "", NULL, NULL, NULL, \
-      "List servers, report their load, try a mapping, or hash a password.", server_commands) \
+      "List servers, report their load, try a mapping, expand grants, or hash a password.", server_commands) \
     X("completion", "", NULL, NULL, NULL, "Print a shell's completion script.", completion_commands)
 
 /* The commands that are programs of their own. X(name, summary) */
@@ -75,7 +75,7 @@
     X("no-context", FLAG_SWITCH, NULL, "use no saved context") \
     X("js-domain", FLAG_TEXT, "NAME", "JetStream domain") \
     X("js-api-prefix", FLAG_TEXT, "PREFIX", "subject prefix of an imported JetStream API") \
-    X("inbox-prefix", FLAG_TEXT, "PREFIX", "prefix of reply subjects (_INBOX)") \
+    X("inbox-prefix", FLAG_TEXT, "PREFIX", "prefix of reply subjects (what the server names; _INBOX)") \
     X("connection-name", FLAG_TEXT, "NAME", "name of the connection in monitoring") \
     X("timeout", FLAG_DURATION, "DURATION", "time to wait for a reply ($NATS_TIMEOUT; 5s)")
 

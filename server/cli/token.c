@@ -54,20 +54,24 @@ static void print_unmet_rules(const struct oidc_issuer *issuer, const struct oid
         slice wanted = SLICE_EMPTY;
         for (size_t k = 0; k < c->patterns.count; k++)
             wanted = joined(wanted, " or ", slice_str(oidc_quote(c->patterns.items[k]).text));
+        const struct oidc_value *claim = oidc_token_claim(t, issuer, c->claim);
+        const bool may_be_nested = claim == NULL && memchr(c->claim.ptr, '.', c->claim.len) != NULL;
         output_field(cli_str(cli_format("Rule %zu", i + 1)),
-                     cli_format("needs %.*s to be %.*s, but it is %.*s", CLI_S(c->claim), CLI_S(wanted),
-                                CLI_S(values_of(oidc_token_claim(t, issuer, c->claim)))));
+                     cli_format("needs %.*s to be %.*s, but it is %.*s%s", CLI_S(c->claim), CLI_S(wanted),
+                                CLI_S(values_of(claim)),
+                                may_be_nested ? "; a nested claim needs a name in `claims`" : ""));
     }
 }
 
 static slice subjects_of(const struct permission_list *list)
 {
-    slice text = SLICE_EMPTY;
+    struct codec_out text = cli_buffer();
     for (size_t i = 0; i < list->count; i++) {
         const struct permission_entry *e = &list->items[i];
-        text = joined(text, ", ", e->queue.len > 0 ? joined(e->subject, " ", e->queue) : e->subject);
+        codec_out_put(&text, slice_str(i > 0 ? ", " : ""));
+        codec_out_put(&text, e->queue.len > 0 ? joined(e->subject, " ", e->queue) : e->subject);
     }
-    return text;
+    return codec_out_slice(&text);
 }
 
 static slice allowed_by(const struct permission_rules *rules)
@@ -89,6 +93,7 @@ static void print_rights(const struct user_config *user, const struct permission
     output_field("May not publish", subjects_of(&p->publish.deny));
     output_field("May subscribe", allowed_by(&p->subscribe));
     output_field("May not subscribe", subjects_of(&p->subscribe.deny));
+    output_field("Reply subjects", subjects_of(&p->replies));
     output_field("May reply", slice_str(p->responses ? "to the requests that it receives" : ""));
     output_field("Connections",
                  user->proxy_required ? joined(types, ", ", SLICE_LIT("only through a proxy")) : types);
@@ -113,8 +118,10 @@ static const char *check(const struct oidc_issuer *issuer, struct oidc_token *t)
     if (rule == NULL)
         return t->reason;
     output_field(cli_str(cli_format("Rule %td", rule - issuer->rules + 1)), SLICE_LIT("matches"));
-    if (rule->user.permissions != NULL &&
-        !oidc_permissions_for(rule->user.permissions, issuer, t, &permissions))
+    for (const struct oidc_rule *added = rule; (added = oidc_next_added(issuer, added, t)) != NULL;)
+        output_field(cli_str(cli_format("Rule %td", added - issuer->rules + 1)),
+                     SLICE_LIT("matches, and adds"));
+    if (!oidc_permissions_for(rule, issuer, t, &permissions))
         return t->reason;
     print_rights(&rule->user, &permissions);
     return NULL;

@@ -80,6 +80,8 @@ static bool set_permissions(struct opt_reader *r, void *into, const struct cfg_e
     const struct permissions_config *p = opt_read_permissions(r, e->value);
     if (p != NULL && p->responses)
         opt_error(r, e->value, "Cluster permissions do not support dynamic responses");
+    if (p != NULL && (p->has_grants || p->replies.count > 0))
+        opt_error(r, e->value, "Cluster permissions take neither grants nor reply_subjects");
     cluster_of(into)->permissions = p;
     return true;
 }

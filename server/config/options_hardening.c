@@ -1,5 +1,6 @@
 /* The ways past a guard that stay open by default, because programs rely on the Go server's behaviour: the
  * keys that close them, and the warnings about those that a configuration leaves open. */
+#include "account/grants.h"
 #include "account/oidc/config.h"
 #include "identity/restrictions.h"
 #include "server/config/options_read_private.h"
@@ -209,11 +210,36 @@ static bool reaches_past_its_list(const struct user_config *u)
            (r->allow.count > 0 && may_publish_some(r, SLICE_LIT("$JS.*.API.>")));
 }
 
+static bool has_unchecked_targets(const struct user_config *u)
+{
+    return reaches_past_its_list(u) && !u->permissions->has_grants;
+}
+
+static bool shares_inbox(const struct user_config *u)
+{
+    return u->permissions != NULL && u->permissions->shares_inbox;
+}
+
+/* A rule that adds up can get its inbox from another one. */
+static bool rules_share_inbox(const struct oidc_issuer *issuer)
+{
+    const struct oidc_rule *end = issuer->rules + issuer->rule_count;
+    for (const struct oidc_rule *rule = issuer->rules; rule < end; rule++) {
+        bool shares = shares_inbox(&rule->user);
+        for (const struct oidc_rule *other = issuer->rules; shares && other < end; other++)
+            shares = !oidc_rules_add_up(rule, other) || other->user.permissions == NULL ||
+                     !grants_has_own_inbox(other->user.permissions);
+        if (shares)
+            return true;
+    }
+    return false;
+}
+
 /* A stream's subjects reach past a subscribe list, and its origins past a publish list. */
 static bool reads_past_its_lists(const struct user_config *u)
 {
     const struct permissions_config *p = u->permissions;
-    return p != NULL &&
+    return p != NULL && !p->has_grants &&
            (p->subscribe.allow.count + p->subscribe.deny.count > 0 || reaches_past_its_list(u)) &&
            (may_publish_some(&p->publish, SLICE_LIT("$JS.API.STREAM.CREATE.*")) ||
             may_publish_some(&p->publish, SLICE_LIT("$JS.API.STREAM.UPDATE.*")));
@@ -269,7 +295,10 @@ const char *opt_open_guard(const struct options *o, enum opt_urgency urgency, si
     }
     bool restricted = any_user(o, reaches_past_its_list), confined = any_user(o, may_be_confined_leaf);
     /* The targets of a token's user are always checked. */
-    bool unchecked = any_configured_user(o, reaches_past_its_list);
+    bool unchecked = any_configured_user(o, has_unchecked_targets);
+    bool shared_inbox = any_configured_user(o, shares_inbox);
+    for (size_t k = 0; o->oidc != NULL && k < o->oidc->issuer_count; k++)
+        shared_inbox |= rules_share_inbox(&o->oidc->issuers[k]);
     const char *login = urgency == OPT_WARNING ? opt_open_login(o, &i) : NULL;
     if (login != NULL)
         return login;
@@ -283,6 +312,9 @@ const char *opt_open_guard(const struct options *o, enum opt_urgency urgency, si
         {!h->check_reads && streams && (jwts || any_user(o, reads_past_its_lists)), false,
          "a user who may create or update a stream can read the whole account through it: set "
          "hardening.check_reads"},
+        {shared_inbox, o->user_count > 1 || o->oidc != NULL,
+         "a user with grants can read the replies to other users in the shared _INBOX: give it an `inbox` of "
+         "its own"},
         {o->dead_letter_subjects.count == 0 && streams && (jwts || restricted), false,
          "a consumer keeps its dead-letter subject after its creator has lost that permission: set "
          "dead_letter_subjects"},

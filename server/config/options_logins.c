@@ -51,7 +51,10 @@ static slice fault_of_rule(const struct options *o, const struct oidc_issuer *is
             "oidc: rule %zu of issuer \"%.*s\" admits strangers, because anybody can get a token "
             "there: give it a `match` on a claim that names your organization",
             i + 1, OPT_S(issuer->name));
-    if (rule->condition_count == 0 && i + 1 < issuer->rule_count)
+    bool hides = false;
+    for (size_t k = i + 1; rule->condition_count == 0 && k < issuer->rule_count; k++)
+        hides |= !oidc_rules_add_up(rule, &issuer->rules[k]);
+    if (hides)
         return arena_printf(
             o->arena, "oidc: rule %zu of issuer \"%.*s\" has no `match`, so the rules after it never apply",
             i + 1, OPT_S(issuer->name));

@@ -4,8 +4,6 @@
 #include "server/config/options_read_private.h"
 #include "server/oidc/fetch.h"
 
-#include <inttypes.h>
-
 #define CLIENT_TYPES                                                                             \
     (ACCOUNT_CONN_STANDARD | ACCOUNT_CONN_WEBSOCKET | ACCOUNT_CONN_MQTT | ACCOUNT_CONN_MQTT_WS | \
      ACCOUNT_CONN_IN_PROCESS)
@@ -14,15 +12,13 @@
 
 /* ---- values ---- */
 
-/* Reads a text that is not empty. With `scalars`, an integer or a boolean counts as its text. */
+/* Reads a text that is not empty. With `scalars`, an integer or a boolean counts as it is written. */
 static slice read_text(struct opt_reader *r, slice key, const struct cfg_value *v, bool scalars)
 {
     if (v->type == CFG_STRING && v->string.len > 0)
         return arena_copy(r->arena, v->string);
-    if (scalars && v->type == CFG_INTEGER)
-        return arena_printf(r->arena, "%" PRId64, v->integer);
-    if (scalars && v->type == CFG_BOOL)
-        return slice_str(v->boolean ? "true" : "false");
+    if (scalars && v->written.len > 0)
+        return arena_copy(r->arena, v->written);
     opt_error(r, v, "oidc: %.*s must be a string that is not empty", OPT_S(key));
     return SLICE_EMPTY;
 }
@@ -89,17 +85,43 @@ static bool is_filled_list(struct opt_reader *r, const struct cfg_entry *e)
 
 /* ---- a rule ---- */
 
+static struct oidc_condition read_condition(struct opt_reader *r, const struct cfg_entry *e, bool selects)
+{
+    struct oidc_condition c = {
+        .claim = arena_copy(r->arena, e->key), .patterns = read_texts(r, e, true), .selects = selects};
+    for (size_t i = 0; i < c.patterns.count; i++) {
+        const struct cfg_value *v = e->value->type == CFG_LIST ? e->value->list->items[i] : e->value;
+        if (v->type == CFG_BOOL && !slice_eq_str(v->written, v->boolean ? "true" : "false"))
+            c.booleans[v->boolean] = true;
+    }
+    return c;
+}
+
+static void add_conditions(struct opt_reader *r, struct oidc_rule *rule, const struct cfg_entry *e,
+                           bool selects)
+{
+    if (!is_block(r, selects ? "select" : "match", e->value))
+        return;
+    struct oidc_condition *all =
+        arena_array(r->arena, rule->condition_count + e->value->map->count + 1, sizeof *all);
+    if (all == NULL)
+        return;
+    for (size_t i = 0; i < rule->condition_count; i++)
+        all[i] = rule->conditions[i];
+    rule->conditions = all;
+    for (const struct cfg_entry *c = e->value->map->first; c != NULL; c = c->next)
+        all[rule->condition_count++] = read_condition(r, c, selects);
+}
+
 static bool set_match(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
-    struct oidc_rule *rule = into;
-    if (!is_block(r, "match", e->value))
-        return true;
-    struct oidc_condition *all = arena_array(r->arena, e->value->map->count + 1, sizeof *all);
-    rule->conditions = all;
-    rule->condition_count = 0;
-    for (const struct cfg_entry *c = e->value->map->first; all != NULL && c != NULL; c = c->next)
-        all[rule->condition_count++] =
-            (struct oidc_condition){arena_copy(r->arena, c->key), read_texts(r, c, true)};
+    add_conditions(r, into, e, false);
+    return true;
+}
+
+static bool set_select(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    add_conditions(r, into, e, true);
     return true;
 }
 
@@ -135,6 +157,10 @@ static const struct opt_key rule_keys[] = {
         "match", OPT_SET("map", set_match), OPT_UNSET("every token"), OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
         "For each claim, a value or a list of values, of which the token must have one. `*` stands for any "
         "text."),
+    OPT_KEY("select", OPT_SET("map", set_select), OPT_NONE, OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
+            "Like `match`, and only the values that fit stand for `{{claim}}` in this rule."),
+    OPT_KEY("add_up", OPT_FIELD(OPT_BOOL, adds_up), OPT_NONE, OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
+            "If this rule decides, later matching rules of its account with `add_up` add their permissions."),
     OPT_KEY("account", OPT_SET("string", set_account), OPT_UNSET("`$G`"), OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
             "The user's account. It is required if the configuration has accounts beside the system's."),
     OPT_KEY("permissions", OPT_BLOCK("block", set_permissions, opt_permission_block),
@@ -177,12 +203,21 @@ static bool set_scopes(struct opt_reader *r, void *into, const struct cfg_entry 
     return true;
 }
 
+static bool set_resource(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    if (!e->value->used) /* Earlier releases accept a variable of this name. */
+        ((struct oidc_issuer *)into)->console_resource = read_text(r, e->key, e->value, false);
+    return true;
+}
+
 #define OPT_OWNER struct oidc_issuer
 static const struct opt_key console_keys[] = {
     OPT_KEY("client_id", OPT_FIELD(OPT_STRING, console_client_id), OPT_UNSET("required"),
             OPT_REACH(OPT_LIVE, OPT_UNRELATED), "The ID of the console's public client at the issuer."),
     OPT_KEY("scopes", OPT_SET("string or list", set_scopes), OPT_NONE, OPT_REACH(OPT_LIVE, OPT_UNRELATED),
             "The scopes that the console requests."),
+    OPT_KEY("resource", OPT_SET("string", set_resource), OPT_NONE, OPT_REACH(OPT_LIVE, OPT_UNRELATED),
+            "The resource indicator (RFC 8707) that the console sends."),
 };
 static const struct opt_block console_block = {OPT_KEYS("oidc.issuers.console", console_keys),
                                                .unknown_before = "unknown field ",
@@ -261,7 +296,8 @@ static bool set_algorithms(struct opt_reader *r, void *into, const struct cfg_en
     for (size_t i = 0; i < names.count; i++) {
         issuer->algorithms |= oidc_algorithm_of(names.items[i]);
         if (oidc_algorithm_of(names.items[i]) == 0)
-            opt_error(r, e->value, "oidc: the algorithms are RS256, PS256, ES256 and EdDSA, not %s",
+            opt_error(r, e->value,
+                      "oidc: the algorithms are RS, PS or ES with 256, 384 or 512, and EdDSA, not %s",
                       opt_quote(r, names.items[i]));
     }
     return true;
@@ -294,6 +330,9 @@ static const struct opt_key issuer_keys[] = {
     OPT_KEY("user_claim", OPT_FIELD(OPT_STRING, user_claim), OPT_UNSET("`sub`"),
             OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
             "The claim that names the user in monitoring and for rate limits."),
+    OPT_KEY("audience_claim", OPT_FIELD(OPT_STRING, audience_claim), OPT_UNSET("`aud`"),
+            OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
+            "The claim that is compared with `audience`, such as Cognito's `client_id`."),
     OPT_KEY("discovery_url", OPT_SET("string", set_discovery_url),
             OPT_UNSET("`issuer` and `" DISCOVERY_PATH "`"), OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
             "The document that says where the keys are."),
@@ -309,7 +348,9 @@ static const struct opt_key issuer_keys[] = {
     OPT_KEY("refresh", OPT_FIELD(OPT_DURATION, keys.refresh), OPT_UNSET("1h, or 1m for a file"),
             OPT_REACH(OPT_LIVE, OPT_UNRELATED), "How often the keys are fetched, from 1s to 24h."),
     OPT_KEY("algorithms", OPT_SET("string or list", set_algorithms), OPT_UNSET("all of these"),
-            OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE), "Any of `RS256`, `PS256`, `ES256` and `EdDSA`."),
+            OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
+            "Any of `RS256`, `RS384`, `RS512`, `PS256`, `PS384`, `PS512`, `ES256`, `ES384`, `ES512` and "
+            "`EdDSA`."),
     OPT_KEY("token_type", OPT_FIELD(OPT_STRING, type), OPT_UNSET("any"), OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE),
             "The `typ` that a token's header must have, such as `at+jwt`."),
     OPT_KEY("clock_skew", OPT_FIELD(OPT_DURATION, clock_skew), OPT_UNSET("30s"),
@@ -347,8 +388,7 @@ static const char *complete_issuer(struct opt_reader *r, struct oidc_issuer *iss
         issuer->discovery_url = arena_printf(r->arena, "%.*s" DISCOVERY_PATH, OPT_S(base));
     if (keys->file.len + keys->url.len + issuer->discovery_url.len == 0)
         return "discovery needs an issuer that is an https URL, or an http URL on loopback: correct it, or "
-               "set "
-               "jwks_url or jwks_file";
+               "set an https jwks_url, or a jwks_file";
     return NULL;
 }
 
@@ -389,9 +429,18 @@ static bool set_issuers(struct opt_reader *r, void *into, const struct cfg_entry
     return true;
 }
 
+static bool set_keys_dir(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    /* Earlier releases accept a variable of this name. */
+    return e->value->used || opt_path(r, e->value, &((struct oidc_config *)into)->keys_dir);
+}
+
 static const struct opt_key keys[] = {
     OPT_KEY("issuers", OPT_BLOCK("list of blocks", set_issuers, issuer_block), OPT_UNSET("required"),
             OPT_REACH(OPT_LIVE, OPT_MAY_CLOSE), "The issuers whose tokens log in."),
+    OPT_KEY("keys_dir", OPT_SET("string", set_keys_dir), OPT_UNSET("`midge.oidc` in `store_dir`, or none"),
+            OPT_REACH(OPT_LIVE, OPT_UNRELATED),
+            "Where the last keys are kept, for a start during an issuer's outage."),
 };
 const struct opt_block opt_oidc_block = {OPT_KEYS("oidc", keys), .unknown_before = "unknown field ",
                                          .unknown_after = " in oidc"};
@@ -401,7 +450,7 @@ bool opt_read_oidc(struct opt_reader *r, void *into, const struct cfg_entry *e)
     const struct cfg_value *v = e->value;
     bool has_issuers = false;
     for (const struct cfg_entry *m = v->type == CFG_MAP ? v->map->first : NULL; m != NULL; m = m->next)
-        has_issuers |= opt_key_index(&opt_oidc_block, m->key) >= 0;
+        has_issuers |= opt_key_index(&opt_oidc_block, m->key) == 0;
     if (!has_issuers) {
         if (!v->used) /* Earlier releases accept a variable of this name. */
             opt_error(r, v, "oidc must be a block with a list `issuers`");
@@ -460,11 +509,22 @@ static const char *permissions_fault(const struct permissions_config *p)
     if (opt_has_empty_list(p))
         return "an empty allow list would allow everything: write `deny: \">\"` to allow nothing";
     const struct permission_list *lists[] = {&p->publish.allow, &p->publish.deny, &p->subscribe.allow,
-                                             &p->subscribe.deny};
+                                             &p->subscribe.deny, &p->replies};
     const char *fault = NULL;
     for (size_t i = 0; fault == NULL && i < sizeof lists / sizeof lists[0]; i++)
         fault = list_fault(lists[i]);
     return fault;
+}
+
+/* A rule must not lend its permissions to a connection that it would not admit. */
+static const char *sum_fault(const struct oidc_issuer *issuer, const struct oidc_rule *rule)
+{
+    for (const struct oidc_rule *other = issuer->rules; other < rule; other++) {
+        if (oidc_rules_add_up(other, rule) && (other->user.connection_types != rule->user.connection_types ||
+                                               other->user.proxy_required != rule->user.proxy_required))
+            return "rules that add up need the same allowed_connection_types and proxy_required";
+    }
+    return NULL;
 }
 
 void opt_check_oidc(struct opt_reader *r)
@@ -481,6 +541,7 @@ void opt_check_oidc(struct opt_reader *r)
         for (size_t k = 0; k < issuer->rule_count; k++) {
             const char *fault = bind_account(r, &issuer->rules[k].user);
             fault = fault != NULL ? fault : permissions_fault(issuer->rules[k].user.permissions);
+            fault = fault != NULL ? fault : sum_fault(issuer, &issuer->rules[k]);
             if (fault != NULL)
                 opt_error(r, NULL, "oidc: rule %zu of the issuer %s: %s", k + 1, opt_quote(r, issuer->name),
                           fault);

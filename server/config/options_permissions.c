@@ -1,4 +1,5 @@
-/* permissions { publish, subscribe, allow_responses } */
+/* permissions { publish, subscribe, allow_responses, and the grants } */
+#include "account/grants.h"
 #include "server/config/options_read_private.h"
 #include <midge/subject.h>
 
@@ -187,10 +188,73 @@ static bool set_responses(struct opt_reader *r, void *into, const struct cfg_ent
     return true;
 }
 
+/* ---- grants ---- */
+
+/* Earlier releases accept a variable under any of the names in this section. */
+static bool set_reply_subjects(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    return e->value->used ||
+           set_list(r, &(struct rules){.queues = false}, &((struct permissions_config *)into)->replies, e);
+}
+
+/* read_grants takes them all together, after the lists that they extend. */
+static bool skip_grant(struct opt_reader *r, void *into, const struct cfg_entry *e)
+{
+    (void)r, (void)into, (void)e;
+    return true;
+}
+
+static size_t count_names(const struct cfg_value *v)
+{
+    return v->type == CFG_LIST ? v->list->count : 1;
+}
+
+/* Returns the kind of grant that the entry sets, or GRANT_KINDS. The block's first rows are the grants. */
+static enum grant_kind kind_of(const struct cfg_entry *e)
+{
+    int index = opt_key_index(&opt_permission_block, e->key);
+    return index >= 0 && index < GRANT_KINDS && !e->value->used ? (enum grant_kind)index : GRANT_KINDS;
+}
+
+/* Stores the entry's valid names, and returns their number. */
+static size_t read_grant(struct opt_reader *r, const struct cfg_entry *e, struct grant *out)
+{
+    size_t n = 0;
+    if (e->is_repeated)
+        opt_error(r, e->value, "%.*s is given twice in one block: write one list", OPT_S(e->key));
+    if (count_names(e->value) == 0)
+        opt_error(r, e->value, "the list %.*s is empty", OPT_S(e->key));
+    for (size_t i = 0; i < count_names(e->value); i++) {
+        const struct cfg_value *v = e->value->type == CFG_LIST ? e->value->list->items[i] : e->value;
+        out[n] = (struct grant){kind_of(e), v->type == CFG_STRING ? v->string : SLICE_EMPTY};
+        const char *fault = v->type == CFG_STRING ? grant_fault(&out[n]) : "a name is a string, so quote it";
+        if (fault != NULL)
+            opt_error(r, v, "%.*s %s: %s", OPT_S(e->key), opt_show(r, v), fault);
+        n += fault == NULL;
+    }
+    return n;
+}
+
+/* Returns false on allocation failure. */
+static bool read_grants(struct opt_reader *r, const struct cfg_map *map, struct permissions_config *p)
+{
+    size_t room = 0, count = 0;
+    for (const struct cfg_entry *e = map->first; e != NULL; e = e->next)
+        room += kind_of(e) < GRANT_KINDS ? count_names(e->value) + 1 : 0;
+    struct grant *grants = room == 0 ? NULL : arena_array(r->arena, room, sizeof *grants);
+    for (const struct cfg_entry *e = map->first; grants != NULL && e != NULL; e = e->next)
+        count += kind_of(e) < GRANT_KINDS ? read_grant(r, e, grants + count) : 0;
+    return count == 0 ? !arena_failed(r->arena) : grants_expand(grants, count, p, r->arena);
+}
+
 /* ---- the block --------------------------------------------------------------------------------------------
  */
 
+#define GRANT_KEY(kind, key, flag, value, help)                                       \
+    OPT_KEY(key, OPT_SET("`" value "` or list", skip_grant), OPT_NONE, OPT_AS_PARENT, \
+            "midge only. A [grant](grants.md) to " help "."),
 static const struct opt_key permission_keys[] = {
+    GRANTS(GRANT_KEY) /* in the order of enum grant_kind */
     OPT_KEY("publish pub import", OPT_BLOCK("subject, list or block", set_publish, rule_block),
             OPT_UNSET("everything"), OPT_AS_PARENT,
             "Subjects that may be published to. A subject or a list is an `allow` list."),
@@ -200,6 +264,9 @@ static const struct opt_key permission_keys[] = {
             OPT_BLOCK("boolean or block", set_responses, response_block), OPT_UNSET("`false`"), OPT_AS_PARENT,
             "Allow replies to received requests. Without a `publish` allow list, all other publishing is "
             "then denied."),
+    OPT_KEY("reply_subjects", OPT_SET("subject or list", set_reply_subjects), OPT_NONE, OPT_AS_PARENT,
+            "midge only. Subjects that pass `check_targets` as reply or deliver subjects if the user may "
+            "subscribe to them, as inboxes do."),
 };
 const struct opt_block opt_permission_block = {OPT_KEYS("Permissions", permission_keys),
                                                .unknown_before = "Unknown field ",
@@ -213,7 +280,7 @@ struct permissions_config *opt_read_permissions(struct opt_reader *r, const stru
         return NULL;
     }
     struct permissions_config *p = arena_alloc(r->arena, sizeof *p);
-    if (p == NULL || !opt_read_block(r, &opt_permission_block, p, v->map, NULL))
+    if (p == NULL || !opt_read_block(r, &opt_permission_block, p, v->map, NULL) || !read_grants(r, v->map, p))
         return NULL;
     if (p->responses && p->publish.allow.count == 0)
         p->publish.restricted = true;

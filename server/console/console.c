@@ -78,6 +78,8 @@ static void write_settings(const struct options *o, struct codec_out *out)
         codec_json_put_string(&w, "discovery_url", issuer->discovery_url);
         codec_json_put_string(&w, "client_id", issuer->console_client_id);
         put_strings(&w, SLICE_LIT("scopes"), &issuer->console_scopes);
+        if (issuer->console_resource.len > 0)
+            codec_json_put_string(&w, "resource", issuer->console_resource);
         put_strings(&w, SLICE_LIT("audiences"), &issuer->audiences);
         codec_json_object_end(&w);
     }

@@ -1,6 +1,7 @@
 /* midge-creds: keys, tokens and credentials of an operator, its accounts and their users. */
 #include "server/creds/creds_private.h"
 
+#include "account/grants.h"
 #include "identity/check.h"
 #include "server/cli/json.h"
 #include "server/cli/push.h"
@@ -63,6 +64,12 @@ static const char usage[] =
     "Options of user:\n"
     "      --publish SUBJECT, --subscribe SUBJECT, --no-publish SUBJECT, --no-subscribe SUBJECT\n"
     "                         permissions (default: everything); each may be repeated, or have commas\n"
+    "      --read-stream STREAM, --create-consumers STREAM, --manage-stream STREAM\n"
+    "      --use-consumer STREAM.CONSUMER\n"
+    "      --read-bucket BUCKET, --write-bucket BUCKET, --manage-bucket BUCKET\n"
+    "      --read-objects STORE, --write-objects STORE, --manage-objects STORE\n"
+    "      --offer-service SERVICE, --call-service SERVICE, --inbox PREFIX\n"
+    "                         grants, beside which only --publish and --subscribe allow anything\n"
     "      --allow-responses[=N]\n"
     "                         it may reply to each request N times (1; -1: unlimited), and else only "
     "--publish\n"
@@ -96,11 +103,13 @@ enum {
     OPT_SUBSCRIBE,
     OPT_NO_PUBLISH,
     OPT_NO_SUBSCRIBE,
-    OPT_EXPIRES,
+    OPT_GRANT, /* and the following ones, in the order of enum grant_kind */
+    OPT_EXPIRES = OPT_GRANT + GRANT_KINDS,
     OPT_BEARER,
     OPT_RESOLVER,
 };
 
+#define GRANT_OPTION(kind, key, flag, value, help) {flag, required_argument, NULL, OPT_GRANT + (kind)},
 static const struct option options[] = {
     {"dir", required_argument, NULL, 'd'},
     {"help", no_argument, NULL, 'h'},
@@ -128,7 +137,7 @@ static const struct option options[] = {
     {"expires", required_argument, NULL, OPT_EXPIRES},
     {"bearer", no_argument, NULL, OPT_BEARER},
     {"resolver", required_argument, NULL, OPT_RESOLVER},
-    {0},
+    GRANTS(GRANT_OPTION){0},
 };
 
 /* An option as it was given; the commands take those that are theirs. */
@@ -258,11 +267,11 @@ static slice with_rule(slice nats, const char *side, const char *rule, const cha
 
 static slice with_tag(slice nats, const char *tag)
 {
-    size_t name = (size_t)(strchrnul(tag, ':') - tag);
+    const slice name = slice_make(tag, strcspn(tag, ":") + 1); /* with its colon, if it has one */
     slice tags = SLICE_EMPTY;
     for (struct json_walk w = json_walk_of(json_member(nats, "tags")); json_next(&w);) {
         slice old = json_get_text(w.value, "");
-        if (!slice_eq_str(old, tag) && (tag[name] == '\0' || !slice_starts(old, slice_make(tag, name + 1))))
+        if (!slice_eq_str(old, tag) && (strchr(tag, ':') == NULL || !slice_starts(old, name)))
             tags = json_append(tags, w.value);
     }
     return json_with(nats, "tags", json_append(tags, json_text(slice_str(tag))));
@@ -293,10 +302,69 @@ static slice apply_user(slice nats, const struct given *g, int64_t *expires)
             json_with(json_member(nats, "resp"), "ttl", format("%lld000000000", (long long)lifetime(g))));
     case OPT_BEARER:
         return json_with(nats, "bearer_token", SLICE_LIT("true"));
-    default:
+    case OPT_EXPIRES:
         *expires = command_time() + lifetime(g);
         return nats;
+    default: /* with_grants takes the others. */
+        return nats;
     }
+}
+
+/* Returns the number of the command's grants, and stores them unless `grants` is NULL. */
+static size_t read_grants(const struct call *c, struct grant *grants)
+{
+    size_t count = 0;
+    for (const struct given *g = c->given; g != NULL && g < c->given + c->count; g++) {
+        if (g->id < OPT_GRANT || g->id >= OPT_GRANT + GRANT_KINDS)
+            continue;
+        slice rest = slice_str(g->value);
+        do {
+            const struct grant one = {(enum grant_kind)(g->id - OPT_GRANT), cli_split(&rest, ',')};
+            if (grant_fault(&one) != NULL)
+                die_with(CLI_USAGE, "--%s \"%.*s\": %s", name_of(g->id), CLI_S(one.name), grant_fault(&one));
+            if (grants != NULL)
+                grants[count] = one;
+            count++;
+        } while (rest.len > 0);
+    }
+    return count;
+}
+
+/* Appends the entries from `first` on to the allow list of `side`. */
+static slice with_allowed(slice nats, const char *side, const struct permission_list *list, size_t first)
+{
+    slice rules = json_member(nats, side), allow = json_member(rules, "allow");
+    for (size_t i = first; i < list->count; i++)
+        allow = json_append(allow, json_text(list->items[i].subject));
+    return json_with(nats, side, json_with(rules, "allow", allow));
+}
+
+/* The JWT gets plain lists, which any server enforces. Its tag makes midge check the user's targets too. */
+static slice with_grants(slice nats, const struct call *c)
+{
+    struct permission_entry inbox = {.subject = SLICE_EMPTY}; /* of --subscribe */
+    const size_t count = read_grants(c, NULL);
+    if (count == 0)
+        return nats;
+    for (struct json_walk w = json_walk_of(json_get(nats, "sub.allow")); json_next(&w);) {
+        if (slice_starts(json_get_text(w.value, ""), SLICE_LIT("_INBOX")))
+            inbox.subject = json_get_text(w.value, "");
+    }
+    struct permissions_config p = {.subscribe.allow = {&inbox, inbox.subject.len > 0}};
+    struct grant *grants = kept(calloc(count, sizeof *grants));
+    struct arena *arena = arena_new(0);
+    if (grants == NULL || arena == NULL || !grants_expand(grants, read_grants(c, grants), &p, arena))
+        die("out of memory");
+    nats = with_allowed(nats, "pub", &p.publish.allow, 0);
+    nats = with_allowed(nats, "sub", &p.subscribe.allow, inbox.subject.len > 0);
+    arena_free(arena);
+    if (p.responses && json_member(nats, "resp").len == 0)
+        nats = json_with(nats, "resp", SLICE_LIT("{\"max\":1}"));
+    if (p.shares_inbox)
+        fputs("midge creds: warning: without --inbox, this user can read the replies to other users in "
+              "_INBOX\n",
+              stderr);
+    return with_tag(nats, GRANTS_TAG);
 }
 
 static void make_user(const struct call *c, const char *account, const char *user)
@@ -306,6 +374,7 @@ static void make_user(const struct call *c, const char *account, const char *use
     int64_t expires = 0;
     for (size_t i = 0; i < c->count; i++)
         nats = apply_user(nats, &c->given[i], &expires);
+    nats = with_grants(nats, c);
     if (!exists(path_to(account, "account.seed")))
         die_with(CLI_NOT_FOUND, "there is no account %s here", account);
     struct key by = read_key(path_to(account, "account.seed"), CODEC_NKEY_ACCOUNT),

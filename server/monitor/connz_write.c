@@ -179,6 +179,14 @@ static void put_connection(struct codec_json_writer *w, const struct client_view
         codec_json_key(w, SLICE_LIT("tags"));
         codec_json_raw(w, v->tags);
     }
+    if (o->auth && v->oidc_issuer.len > 0) {
+        const int64_t second = INT64_C(1000000000), last = INT64_MAX / second;
+        put_object(w, "midge_oidc");
+        codec_json_put_string(w, "issuer", v->oidc_issuer);
+        codec_json_put_uint(w, "rule", v->oidc_rule);
+        put_time(w, "expires", (v->oidc_expires < last ? v->oidc_expires : last) * second);
+        codec_json_object_end(w);
+    }
     put_string_if(w, "mqtt_client", v->mqtt_client);
     if (v->proxy.len > 0) {
         put_object(w, "proxy");

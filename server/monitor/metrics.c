@@ -233,7 +233,19 @@ static void put_budgets(const struct metrics *m, struct env *env)
     }
 }
 
-/* ---- OIDC issuers ---- */
+/* ---- logins and OIDC issuers ---- */
+
+#define REFUSAL_LABEL(name, label) label,
+static void put_refused_logins(const struct metrics *m, struct client_host *h)
+{
+    static const char *const reasons[] = {AUTH_REFUSALS(REFUSAL_LABEL)};
+    metrics_declare(m, "refused_logins", "Logins of clients and leaf nodes that were refused, by reason.");
+    for (size_t i = 0; i < AUTH_REFUSAL_KINDS; i++) {
+        metrics_begin_sample(m, "refused_logins");
+        metrics_put_label(m, "reason", slice_str(reasons[i]));
+        metrics_end_sample(m, (double)atomic_load(&h->refused_logins[i]));
+    }
+}
 
 static const char *const issuer_rows[][2] = {
     {"oidc_issuer_failing", "1: the last fetch of the issuer's keys has failed, or has brought none."},
@@ -389,6 +401,7 @@ static void put_local(const struct metrics *m, struct view_request *a)
     put_accounts(m, a, accounts_now(&h->accounts));
     put_syncs(m, h->env->disk);
     put_budgets(m, h->env);
+    put_refused_logins(m, h);
     for (size_t row = 0; row < COUNT(issuer_rows); row++)
         oidc_service_each(h->oidc_keys, put_issuer, &(struct issuer_row){m, row, false});
 }

@@ -7,6 +7,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #define TIMEOUT_NS INT64_C(10000000000)
 
@@ -45,6 +46,8 @@ static bool read_file(struct fetch *f, slice path, size_t limit, slice *text)
     return rc >= 0 || fail(f, path, errtext(rc, reason));
 }
 
+#define HEADERS "User-Agent: midge\r\nAccept: application/json, application/jwk-set+json, */*;q=0.1\r\n"
+
 static bool set_headers(struct fetch *f)
 {
     slice path = f->issuer->keys.token_file, token = SLICE_EMPTY;
@@ -55,8 +58,7 @@ static bool set_headers(struct fetch *f)
     bool is_token = path.len == 0 || token.len > 0;
     for (size_t i = 0; i < token.len; i++)
         is_token &= token.ptr[i] > ' ' && token.ptr[i] <= '~';
-    const slice parts[] = {SLICE_LIT("User-Agent: midge\r\n"), SLICE_LIT("Authorization: Bearer "), token,
-                           SLICE_LIT("\r\n")};
+    const slice parts[] = {SLICE_LIT(HEADERS), SLICE_LIT("Authorization: Bearer "), token, SLICE_LIT("\r\n")};
     f->request.headers = arena_concat(f->arena, parts, token.len > 0 ? 4 : 1);
     return is_token || fail(f, path, "the file must hold one bearer token");
 }
@@ -114,14 +116,39 @@ static bool discover(struct fetch *f, slice *url)
     return slice_eq(name, f->issuer->name) || fail(f, from, why);
 }
 
+/* The bearer token goes only to the origin that the configuration names. Kubernetes advertises its keys under
+ * another address of the same API server, so a request that fails without the token is repeated there. */
+static bool get_discovered(struct fetch *f, slice url, slice *body)
+{
+    struct http_url home, named;
+    const slice with_token = f->request.headers;
+    if (f->issuer->keys.token_file.len == 0 || http_url_parse(url, &named) != NULL ||
+        http_url_parse(f->issuer->discovery_url, &home) != NULL ||
+        (home.tls == named.tls && home.port == named.port && strcasecmp(home.host, named.host) == 0))
+        return get(f, url, body);
+    f->request.headers = SLICE_LIT(HEADERS);
+    if (get(f, url, body))
+        return true;
+    const bool is_ipv6 = strchr(home.host, ':') != NULL;
+    const slice at_home =
+        arena_printf(f->arena, "%s://%s%s%s:%u%s", home.tls ? "https" : "http", is_ipv6 ? "[" : "", home.host,
+                     is_ipv6 ? "]" : "", home.port, named.target);
+    f->request.headers = with_token;
+    return get(f, at_home, body) ||
+           fail(f, url,
+                "the keys are at another origin, which gets no token_file, and it failed: set jwks_url");
+}
+
 static struct oidc_keys *fetch_keys(struct fetch *f)
 {
     const struct oidc_origin *origin = &f->issuer->keys;
     slice where = origin->file.len > 0 ? origin->file : origin->url, text;
     const char *why;
-    bool ok = origin->file.len > 0 ? read_file(f, where, OIDC_KEY_SET_MAX, &text)
-                                   : set_headers(f) && set_authorities(f) &&
-                                         (where.len > 0 || discover(f, &where)) && get(f, where, &text);
+    bool ok = origin->file.len > 0
+                  ? read_file(f, where, OIDC_KEY_SET_MAX, &text)
+                  : set_headers(f) && set_authorities(f) &&
+                        (where.len > 0 ? get(f, where, &text)
+                                       : discover(f, &where) && get_discovered(f, where, &text));
     if (!ok)
         return NULL;
     struct oidc_keys *keys = oidc_keys_read(text, env_mono_ns(f->request.env), &why);

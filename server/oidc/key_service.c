@@ -2,8 +2,11 @@
 
 #include "account/oidc/document.h"
 #include "base/container_of.h"
+#include "base/errtext.h"
 #include "server/oidc/fetch.h"
+#include "server/oidc/saved_keys.h"
 
+#include <limits.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,16 +21,22 @@ struct ring {
     struct service *service;
     struct arena *arena;       /* owns this struct */
     struct oidc_issuer issuer; /* a copy of what oidc_fetch reads; it never changes */
+    slice directory;           /* of the saved keys; empty: none. It never changes. */
     struct oidc_keys *keys;
+    int64_t keys_until;  /* Unix seconds, for keys that were loaded from there; otherwise 0 */
     int64_t due;         /* of the next fetch, unless one runs */
     int64_t next_demand; /* before this time, no token causes a fetch */
     int64_t pause;       /* after the last failure; 0 after a success */
     uint64_t fetches;
     bool fetching;
-    bool has_inherited_keys; /* A reload has checked the open connections against the keys of before it. */
+    bool has_inherited_keys; /* Open connections were checked against keys of before a reload or the start. */
     atomic_bool dropped;     /* It has left the list, or the server stops. */
     char problem[OIDC_ERROR_MAX];
-    struct oidc_keys *fetched; /* the job's, as is `error` */
+    /* The job's: */
+    bool may_load; /* The ring had no keys when the job began. */
+    struct oidc_keys *fetched, *loaded;
+    int64_t loaded_until;
+    int save_result, last_save_result;
     char error[OIDC_ERROR_MAX];
 };
 
@@ -69,13 +78,14 @@ static struct ring *find_ring(const struct service *s, const struct oidc_issuer 
     return r;
 }
 
-static struct ring *new_ring(struct service *s, const struct oidc_issuer *issuer)
+static struct ring *new_ring(struct service *s, const struct oidc_issuer *issuer, slice directory)
 {
     struct arena *arena = arena_new(0);
     struct ring *r = arena == NULL ? NULL : arena_alloc(arena, sizeof *r);
     if (r != NULL) {
         r->service = s;
         r->arena = arena;
+        r->directory = issuer->keys.file.len > 0 ? SLICE_EMPTY : arena_copy(arena, directory);
         r->issuer = (struct oidc_issuer){.name = arena_copy(arena, issuer->name),
                                          .discovery_url = arena_copy(arena, issuer->discovery_url),
                                          .keys = {.file = arena_copy(arena, issuer->keys.file),
@@ -94,6 +104,7 @@ static void free_ring(struct ring *r)
 {
     oidc_keys_unref(r->keys);
     oidc_keys_unref(r->fetched);
+    oidc_keys_unref(r->loaded);
     arena_free(r->arena);
 }
 
@@ -108,6 +119,42 @@ static void drop_rings(struct ring *list)
     }
 }
 
+static int64_t unix_time(const struct service *s)
+{
+    return env_wall_ns(s->env) / SECOND;
+}
+
+static void drop_old_keys(struct ring *r)
+{
+    if (r->keys_until == 0 || unix_time(r->service) < r->keys_until)
+        return;
+    log_wrn(r->service->log, "The saved keys of the OIDC issuer %s are a day old. Its users cannot log in",
+            oidc_quote(r->issuer.name).text);
+    oidc_keys_unref(r->keys);
+    r->keys = NULL;
+    r->keys_until = 0;
+}
+
+/* Takes what the job has done with the directory. */
+static void take_saved(struct ring *r)
+{
+    char reason[ERRTEXT_MAX];
+    if (r->save_result != 0 && r->last_save_result == 0)
+        log_wrn(r->service->log, "Cannot save the keys of the OIDC issuer %s in %s: %s",
+                oidc_quote(r->issuer.name).text, oidc_quote(r->directory).text,
+                errtext(r->save_result, reason));
+    r->last_save_result = r->save_result;
+    if (r->loaded != NULL) {
+        log_inf(r->service->log, "Using the saved keys of the OIDC issuer %s",
+                oidc_quote(r->issuer.name).text);
+        r->keys = r->loaded;
+        r->keys_until = r->loaded_until;
+        r->has_inherited_keys = true;
+        r->loaded = NULL;
+    }
+    drop_old_keys(r);
+}
+
 /* Records the end of a fetch, and takes the reference to `keys`. A set without a usable key replaces the old
  * one too, because the issuer has withdrawn those keys. */
 static void take_result(struct ring *r, struct oidc_keys *keys, const char *error)
@@ -117,6 +164,7 @@ static void take_result(struct ring *r, struct oidc_keys *keys, const char *erro
     if (keys != NULL) {
         oidc_keys_unref(r->keys);
         r->keys = keys;
+        r->keys_until = 0;
     }
     if (problem[0] != '\0' && r->problem[0] == '\0')
         log_inf(log, "Cannot get the keys of the OIDC issuer %s: %s. %s", oidc_quote(r->issuer.name).text,
@@ -141,6 +189,12 @@ static void fetch(void *ctx)
 {
     struct ring *r = ctx;
     r->fetched = oidc_fetch(r->service->env, &r->issuer, &r->dropped, r->error);
+    if (r->directory.len == 0 || atomic_load(&r->dropped))
+        return;
+    if (r->fetched != NULL)
+        r->save_result = oidc_save_keys(r->directory, &r->issuer, r->fetched, unix_time(r->service));
+    else if (r->may_load)
+        r->loaded = oidc_load_keys(r->directory, &r->issuer, unix_time(r->service), &r->loaded_until);
 }
 
 static void fetch_done(void *ctx)
@@ -157,6 +211,7 @@ static void fetch_done(void *ctx)
             changed = oidc_keys_fingerprint(r->fetched) != oidc_keys_fingerprint(r->keys);
             r->has_inherited_keys = false;
         }
+        take_saved(r);
         take_result(r, r->fetched, r->error);
         r->fetched = NULL;
     }
@@ -179,6 +234,7 @@ static void advance(void *ctx)
     for (struct ring *r = s->loop == NULL ? NULL : s->rings; r != NULL; r = r->next) {
         if (!r->fetching && r->due <= now) {
             const struct env_job job = {.work = fetch, .done = fetch_done, .ctx = r, .waits = true};
+            r->may_load = r->keys == NULL;
             r->fetching = env_job(s->loop->el, &job) >= 0;
             r->due = now + SECOND; /* in case there was no room for the job */
         }
@@ -237,7 +293,9 @@ static struct oidc_keys *keys_of(struct oidc_key_source *source, const struct oi
 {
     struct service *s = service_of(source);
     pthread_mutex_lock(&s->lock);
-    const struct ring *r = find_ring(s, issuer);
+    struct ring *r = find_ring(s, issuer);
+    if (r != NULL)
+        drop_old_keys(r);
     struct oidc_keys *keys = r == NULL ? NULL : oidc_keys_ref(r->keys);
     pthread_mutex_unlock(&s->lock);
     return keys;
@@ -295,9 +353,9 @@ void oidc_service_free(struct oidc_key_source *service)
 
 /* Returns a new ring with the keys that the configuration has read from the issuer's file, if it has one. So
  * the connections that a reload checks again meet the file's new keys, whatever an earlier job brings. */
-static struct ring *prepare_ring(struct service *s, const struct oidc_issuer *issuer)
+static struct ring *prepare_ring(struct service *s, const struct oidc_issuer *issuer, slice directory)
 {
-    struct ring *r = new_ring(s, issuer);
+    struct ring *r = new_ring(s, issuer, directory);
     const char *why;
     int64_t now = env_mono_ns(s->env);
     if (r == NULL) {
@@ -311,12 +369,19 @@ static struct ring *prepare_ring(struct service *s, const struct oidc_issuer *is
     return r;
 }
 
-void oidc_service_configure(struct oidc_key_source *service, const struct oidc_config *config)
+void oidc_service_configure(struct oidc_key_source *service, const struct oidc_config *config,
+                            slice store_dir)
 {
     struct service *s = service_of(service);
     struct ring *rings = NULL, **end = &rings;
+    char in_store[PATH_MAX];
+    const bool has_store =
+        store_dir.len > 0 && snprintf(in_store, sizeof in_store, "%.*s/midge.oidc", (int)store_dir.len,
+                                      (const char *)store_dir.ptr) < (int)sizeof in_store;
+    const slice directory =
+        config != NULL && config->keys_dir.len > 0 ? config->keys_dir : slice_str(has_store ? in_store : "");
     for (size_t i = 0; config != NULL && i < config->issuer_count; i++) {
-        *end = prepare_ring(s, &config->issuers[i]);
+        *end = prepare_ring(s, &config->issuers[i], directory);
         end = *end != NULL ? &(*end)->next : end;
     }
     pthread_mutex_lock(&s->lock);
@@ -326,6 +391,7 @@ void oidc_service_configure(struct oidc_key_source *service, const struct oidc_c
             continue;
         r->keys = oidc_keys_ref(old->keys);
         r->has_inherited_keys = r->keys != NULL;
+        r->keys_until = old->keys_until;
         r->fetches = old->fetches;
         memcpy(r->problem, old->problem, sizeof r->problem);
     }

@@ -7,8 +7,9 @@
  *     for a token that the keys do not verify, at most every 10 s, or every second for a file.
  *
  * A failure keeps the last keys for as long as it lasts. A reload keeps them too, unless it changes where
- * they come from. Without issuers there is no timer and no job. The control thread calls the functions that
- * are not marked. */
+ * they come from. Fetched keys are also saved (saved_keys.h). A server without keys takes those when a fetch
+ * fails, and drops them a day after they were fetched. Without issuers there is no timer and no job. The
+ * control thread calls the functions that are not marked. */
 #ifndef SERVER_OIDC_KEY_SERVICE_H
 #define SERVER_OIDC_KEY_SERVICE_H
 
@@ -23,9 +24,11 @@ struct oidc_key_source *oidc_service_new(struct env *env, struct log *log, void 
 /* Frees the service after the loops have ended. NULL is allowed. */
 void oidc_service_free(struct oidc_key_source *service);
 
-/* Follows a new configuration, which may be NULL and is not kept. Call it before the accounts table of that
- * configuration is published. On allocation failure it logs an error, and the issuer has no keys. */
-void oidc_service_configure(struct oidc_key_source *service, const struct oidc_config *config);
+/* Follows a new configuration, which may be NULL and is not kept. `store_dir` may be empty. Call it before
+ * the accounts table of that configuration is published. On allocation failure it logs an error, and the
+ * issuer has no keys. */
+void oidc_service_configure(struct oidc_key_source *service, const struct oidc_config *config,
+                            slice store_dir);
 
 /* [first loop] */
 void oidc_service_start(struct oidc_key_source *service, struct net_loop *loop);

@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { execFile, spawn, spawnSync } from 'node:child_process';
 import { createHmac } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { createConnection } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { ALGORITHMS, Key, Provider, Site, connectLine, converse, encode, keySet, login, now } from './oidc_issuer.mjs';
+import { ALGORITHMS, Key, LONGER_ALGORITHMS, Provider, Site, connectLine, converse, encode, keySet, login, now } from './oidc_issuer.mjs';
 import { Peer, WAIT_MS, certs, load, nats, next, runAll, sleep, startThings, status, within } from './peer.mjs';
 import { expectWarnings, LOGIN_REFUSED, PLAINTEXT, PLAIN_WEBSOCKET, TLS_PROBE, VIOLATION } from './warnings.mjs';
 
@@ -15,6 +15,7 @@ const mqtt = load('mqtt');
 const WebSocket = load('ws');
 const midge = process.env.SERVER_UNDER_TEST;
 const REFUSED = 'Authorization Violation';
+const EXPIRED = 'Token Expired';
 const RETRY = 'Issuer Keys Unavailable';
 
 // ---- an issuer whose keys are in a file ----
@@ -85,7 +86,7 @@ function websocket(peer, options, headers = {}) {
 let logins = 0;
 async function refuses(peer, text, reason) {
     const from = peer.output.length;
-    assert.equal(await login(peer.port, { auth_token: text, user: `${++logins}` }), REFUSED, `${reason}`);
+    assert.equal(await login(peer.port, { auth_token: text, user: `${++logins}` }), /expired/.test(reason.source) ? EXPIRED : REFUSED, `${reason}`);
     await until(() => /OIDC token refused.*\n/.test(peer.output.slice(from)), `the reason ${reason}`);
     assert.match(peer.output.slice(from), reason);
 }
@@ -156,6 +157,7 @@ const tests = {
         const patient = await peer.connect({ token: fresh, reconnect: true, reconnectTimeWait: 50, maxReconnectAttempts: -1, timeout: 2000, waitOnFirstConnect: true });
         const back = status(patient, 'reconnect');
         await peer.stop();
+        rmSync(join(peer.folder, 'midge.oidc'), { recursive: true }); // It starts without saved keys.
         await peer.restart();
         await until(() => /(OIDC token cannot be checked now[^]*){2}/.test(peer.output), 'two attempts');
         await peer.logs(/Its users cannot log in/);
@@ -232,13 +234,138 @@ const tests = {
             { match { list: allow }, account: APP, permissions { publish: "own.{{v}}.>" } }
             { account: APP }`));
         const unsafe = [undefined, null, '', [], {}, true, 1.5, 'a.b', '*', 'a>', 'a b', 'a\tb', 'a\r\n', 'a\0', '\x7f', 'a\u0085', 'a\u00a0b', 'a\u2028',
-            '\ud800', '$SYS', '_INBOX', ['a', '>'], [['a']], 'x'.repeat(256)];
+            '\ud800', '$SYS', '_INBOX', ['a.b', '>'], [['a']], 'x'.repeat(256)];
         for (const list of ['allow', 'deny']) {
             for (const v of unsafe)
-                await refuses(peer, token({ list, v }), /the claim "v", which a subject needs/);
+                await refuses(peer, token({ list, v, sub: `user-${logins}` }), /the claim "v", which a subject needs/); // The log delays equal lines.
+            assert.equal(await login(peer.port, { auth_token: token({ list, v: ['a', '>'] }) }), list === 'allow' ? 'PONG' : REFUSED);
             for (const v of ['a', 'a_$', 'Zoë', '{{sub}}', 42, 'x'.repeat(255)])
                 assert.equal(await login(peer.port, { auth_token: token({ list, v }) }), 'PONG');
         }
+        return peer;
+    },
+
+    async 'grants take claims, rules add up, and the commands find their inbox'() {
+        const peer = await Peer.start(`jetstream {}\n${MONITOR}` + oidc(`
+            { match { sub: nobody }, account: OTHER }
+            { select { groups: "nats-*" }, add_up: true, account: APP, permissions { manage_bucket: "{{groups}}" } }
+            { match { groups: billing }, add_up: true, account: APP, permissions { call_service: billing, reply_subjects: "resp.a", subscribe: "resp.*" } }
+            { add_up: true, account: APP, permissions { inbox: "_INBOX_{{escape(sub)}}" } }`));
+        const ada = token({ sub: 'ada.l@example.com', groups: ['All Staff', 'nats-blue', 'billing'], exp: 4102444800 });
+        const run = (...args) => command([...args, '-s', `127.0.0.1:${peer.port}`, '--token', ada, '--timeout', '30s']);
+        assert.equal((await run('kv', 'add', 'nats-blue')).code, 0);
+        assert.match((await run('kv', 'add', 'billing')).text, /Permissions Violation/);
+        assert.match((await command(['token', 'check', '-c', peer.config], ada)).text, /Rule 2: +matches\n.*Rule 3: +matches, and adds/);
+        const nc = await peer.connect({ token: ada, inboxPrefix: '_INBOX_ada_2El_40example_2Ecom' });
+        assert.deepEqual((await userInfo(nc)).permissions.subscribe.allow, ['resp.*', '_INBOX_ada_2El_40example_2Ecom.>']);
+        const [{ midge_oidc: why }] = JSON.parse(await page(peer, `connz?auth=1&cid=${nc.info.client_id}`)).connections;
+        assert.deepEqual({ ...why, expires: Date.parse(why.expires) }, { issuer: ISSUER, rule: 2, expires: 4102444800000 });
+        await nc.close();
+        const request = (reply) => converse(peer.port, `${connectLine({ auth_token: ada })}PUB billing ${reply} 0\r\n\r\n`);
+        assert.equal(await request('resp.a'), 'PONG');
+        assert.equal(await request('resp.b'), 'Permissions Violation for Publish to "billing" (reply "resp.b")');
+        return peer;
+    },
+
+    async 'the longer algorithms, SPIFFE bundles and access tokens without an audience work'() {
+        const keys = LONGER_ALGORITHMS.map((alg) => new Key(alg, alg)), edwards = new Key('EdDSA', 'ed');
+        const bundle = file('bundle.json', keySet({ ...key.jwk, alg: undefined, use: 'jwt-svid' }, { ...edwards.jwk, alg: undefined, use: 'x509-svid' }));
+        const all = file('all.json', keySet(key, edwards, ...keys, { ...keys[0].jwk, kid: 'bare', alg: undefined }));
+        const peer = await Peer.start(`oidc { issuers: [
+            { issuer: "${ISSUER}", audience: nats, jwks_file: "${all}", claims { aud: [client_id] }, rules: [{}] }
+            { issuer: cognito, audience: nats, audience_claim: client_id, jwks_file: "${all}", rules: [{}] }
+            { issuer: "spiffe://example.org", audience: nats, jwks_file: "${bundle}", rules: [{ permissions { publish: "s.{{escape(sub)}}" } }] }] }`);
+        const svid = (more) => claims({ iss: undefined, sub: 'spiffe://example.org/web', ...more });
+        const good = [...keys.map((k) => k.token(claims())), keys[0].token(claims(), { kid: 'bare' }, 'RS512'), edwards.token(claims(), {}, 'Ed25519'),
+            token({ aud: undefined, client_id: 'nats' }), token({ client_id: 'other' }), token({ iss: 'cognito', aud: 'x', client_id: 'nats' }), key.token(svid())];
+        const bad = [keys[0].token(claims(), {}, 'RS512'), keys[4].token(claims(), {}, 'ES512'), token({ aud: 'x', client_id: 'nats' }),
+            token({ aud: undefined, client_id: 'other' }), token({ iss: 'cognito' }), edwards.token(svid()), key.token(svid({ iss: 'other' })),
+            key.token(svid({ sub: 'spiffe://example.org.evil/web' }))];
+        for (const [i, text] of [...good, ...bad].entries())
+            assert.equal(await login(peer.port, { auth_token: text }), i < good.length ? 'PONG' : REFUSED, `token ${i}`);
+        return peer;
+    },
+
+    async 'a match compares unquoted values as they are written'() {
+        const peer = await Peer.start(oidc('{ match { v: [0042, NO, 5g, 7, true] }, account: APP }'));
+        for (const [values, verdict] of [[['0042', 'NO', false, '5g', 7, '7', true, 'true'], 'PONG'], [['42', 42, 'false', 5000000000], REFUSED]]) {
+            for (const v of values)
+                assert.equal(await login(peer.port, { auth_token: token({ v }) }), verdict, `${v}`);
+        }
+        return peer;
+    },
+
+    async 'an expired token is retried, named and counted, and overrides no password'() {
+        const peer = await startThings({ more: MONITOR + oidc('{ match { sub: ada }, account: APP }'), websocket: 'token_cookie: access, ' });
+        const stale = token({ exp: 1 }), late = [token(), stale, stale, stale, stale, token()];
+        for (let i = 0; i < 25; i++)
+            assert.equal(await login(peer.port, { auth_token: stale }), EXPIRED);
+        await peer.logs(/it expired .* \(issuer "https:\/\/issuer.invalid", user "ada"\)/);
+        for (const more of [{ sub: 'bob' }, { aud: 'x' }])
+            assert.equal(await login(peer.port, { auth_token: token({ exp: 1, ...more }) }), REFUSED);
+        assert.equal(await login(peer.port, { user: 'admin', pass: 'wrong' }), REFUSED);
+        const counts = [...(await page(peer, 'metrics')).matchAll(/^gnatsd_refused_logins.*reason="(\w+)".* ([1-9]\d*)$/gm)].map((m) => `${m[1]} ${m[2]}`);
+        assert.deepEqual(counts, ['credentials 1', 'token_claims 1', 'token_no_rule 1', 'token_expired 25']);
+        const nc = await peer.connect({ authenticator: nats.tokenAuthenticator(() => late.shift()), reconnect: true, reconnectTimeWait: 1, timeout: 1000,
+            maxReconnectAttempts: -1 });
+        late.push(...Array(20).fill(token())); // A loaded machine may time out.
+        const back = status(nc, 'reconnect');
+        await nc.reconnect();
+        await within(back, 'the reconnect', 6 * WAIT_MS);
+        await nc.close();
+        const url = `mqtt://${peer.mqtt}`, passwords = [stale, token()];
+        const thing = mqtt.connect(url, { username: 'any', password: stale, reconnectPeriod: 10, connectTimeout: WAIT_MS }).on('error', () => {});
+        thing.on('reconnect', () => (thing.options.password = passwords.shift() ?? token()));
+        await within(new Promise((done) => thing.once('connect', done)), 'the device', 3 * WAIT_MS);
+        await thing.endAsync();
+        for (const cookie of [stale, token()]) {
+            const page = await websocket(peer, { user: 'admin', pass: 'admin' }, { cookie: `access=${cookie}` });
+            assert.equal((await userInfo(page)).user, 'admin');
+            await page.close();
+        }
+        return peer;
+    },
+
+    async 'saved keys serve after a restart while the same source fails, for a day'() {
+        let published = keySet(key);
+        const site = await Site.start((_, response) => response.writeHead(published ? 200 : 503).end(published));
+        const peer = await Peer.start(remote(ISSUER, `jwks_url: "${site.url}/keys", refresh: "1s"`));
+        const verdict = () => login(peer.port, { auth_token: token() });
+        const restart = async (text, change = () => {}) => {
+            await peer.stop();
+            published = text;
+            change();
+            await peer.restart();
+            await peer.logs(text ? /Got the keys/ : /Cannot get the keys/);
+        };
+        await peer.logs(/Got the keys/);
+        const [name] = readdirSync(join(peer.folder, 'midge.oidc')).filter((one) => one.endsWith('.keys')), path = join(peer.folder, 'midge.oidc', name);
+        const edit = (where, from, to) => writeFileSync(where, readFileSync(where, 'utf8').replace(from, to));
+        await restart('');
+        assert.equal(await verdict(), 'PONG');
+        await restart('', () => edit(peer.config, '/keys', '/other'));
+        assert.equal(await verdict(), RETRY);
+        await restart('', () => (edit(peer.config, '/other', '/keys'), edit(path, /\d+\n/, `${now() - 86400 + 2}\n`)));
+        await until(async () => await verdict() === RETRY, 'the end of the day');
+        await restart('', () => edit(path, /\d+\n/, `${now()}\n`));
+        const nc = await peer.connect({ token: token() });
+        published = keySet(new Key('ES256', 'main')); // The issuer is back, and has withdrawn the key.
+        await within(nc.closed(), 'the close', 4 * WAIT_MS);
+        await restart('');
+        assert.notEqual(await verdict(), 'PONG');
+        await site.stop();
+        return peer;
+    },
+
+    async 'token_file goes only to the configured origin'() {
+        const seen = [];
+        const far = await Site.start((request, response) => (seen.push(request.headers.authorization), response.writeHead(401).end()));
+        const home = await Site.start((request, response) => response.writeHead(request.headers.authorization === 'Bearer secret' ? 200 : 401)
+            .end(request.url === '/jwks' ? keySet(key) : JSON.stringify({ issuer: home.url, jwks_uri: `${far.url}/jwks` })));
+        const peer = await Peer.start(remote(home.url, `token_file: "${file('bearer', 'secret')}"`));
+        await peer.logs(/Got the keys/);
+        assert.deepEqual(seen, [undefined]);
+        await Promise.all([far.stop(), home.stop()]);
         return peer;
     },
 
@@ -351,10 +478,11 @@ const tests = {
         nc.publish('$SYS.REQ.USER.AUTH');
         assert.match(`${(await within(denied, 'the violation')).error}`, /Permissions Violation/);
         const cut = token().split('.').slice(0, 2).join('.');
-        for (const bad of [token({ sub: 'eve' }), token({ exp: 1 }), `${token()}A`, cut.slice(0, -3), `${cut}==.`]) {
+        const stale = token({ exp: 1 });
+        for (const bad of [token({ sub: 'eve' }), stale, `${token()}A`, cut.slice(0, -3), `${cut}==.`]) {
             for (const said of [{ auth_token: bad }, { user: 'x', pass: bad }, { user: 'open', auth_token: bad }, { jwt: bad }, { user: bad },
                 { user: 'auth', pass: 'auth', auth_token: bad }])
-                assert.equal(await login(peer.port, said), REFUSED, JSON.stringify(said));
+                assert.equal(await login(peer.port, said), bad === stale ? EXPIRED : REFUSED, JSON.stringify(said));
         }
         assert.equal(await login(peer.port, {}), 'PONG');
         const foreign = token({ iss: 'https://elsewhere.invalid' });
@@ -643,6 +771,12 @@ expectWarnings({
     'clients reconnect with a new token when theirs expires': [/OIDC token refused/, LOGIN_REFUSED],
     'the first rule that matches decides': [/OIDC token refused/, LOGIN_REFUSED],
     'an unsafe claim in a subject refuses the login, also in a deny list': [/OIDC token refused/, LOGIN_REFUSED],
+    'grants take claims, rules add up, and the commands find their inbox': [VIOLATION],
+    'the longer algorithms, SPIFFE bundles and access tokens without an audience work': [/OIDC token refused/, LOGIN_REFUSED],
+    'a match compares unquoted values as they are written': [/OIDC token refused/, LOGIN_REFUSED],
+    'an expired token is retried, named and counted, and overrides no password': [/OIDC token refused/, LOGIN_REFUSED, /Too many errors/],
+    'saved keys serve after a restart while the same source fails, for a day': [/OIDC token (refused|cannot be checked now)/, LOGIN_REFUSED,
+        /^Problem oidc_issuer_failing:/, /The saved keys .* are a day old/, /Too many errors/],
     'bad tokens are refused': [/OIDC token refused/, LOGIN_REFUSED],
     'a token may have 32 KiB, and only CONNECT gets the longer line': [/OIDC token refused/, LOGIN_REFUSED,
         /maximum control line exceeded/],

@@ -13,6 +13,7 @@ import { pathToFileURL } from 'node:url';
 import { certs, freePort, load, within } from './peer.mjs';
 
 export const ALGORITHMS = ['RS256', 'PS256', 'ES256', 'EdDSA'];
+export const LONGER_ALGORITHMS = ['RS384', 'RS512', 'PS384', 'PS512', 'ES384', 'ES512'];
 export const now = () => Math.floor(Date.now() / 1000);
 
 // Encodes bytes or a text as they are, and anything else as JSON.
@@ -22,7 +23,8 @@ export function encode(value) {
 
 export class Key {
     constructor(alg, kid, bits = 2048) {
-        const [type, options] = { ES256: ['ec', { namedCurve: 'P-256' }], EdDSA: ['ed25519', {}] }[alg] ?? ['rsa', { modulusLength: bits }];
+        const namedCurve = { ES256: 'P-256', ES384: 'P-384', ES512: 'P-521' }[alg];
+        const [type, options] = namedCurve ? ['ec', { namedCurve }] : alg === 'EdDSA' ? ['ed25519', {}] : ['rsa', { modulusLength: bits }];
         // Node.js 20 can deadlock while it exports a key object that generateKeyPairSync has returned.
         const pair = generateKeyPairSync(type, { ...options, publicKeyEncoding: { format: 'jwk' }, privateKeyEncoding: { format: 'jwk' } });
         this.alg = alg;
@@ -34,8 +36,9 @@ export class Key {
     }
 
     signature(input, alg = this.alg, options = {}) {
-        const pss = alg === 'PS256' ? { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: 32 } : {};
-        return sign(alg === 'EdDSA' ? null : 'sha256', Buffer.from(input), { key: this.privateKey, dsaEncoding: 'ieee-p1363', ...pss, ...options });
+        const bits = /384|512/.exec(alg)?.[0] ?? 256;
+        const pss = alg.startsWith('PS') ? { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: bits / 8 } : {};
+        return sign(alg.startsWith('Ed') ? null : `sha${bits}`, Buffer.from(input), { key: this.privateKey, dsaEncoding: 'ieee-p1363', ...pss, ...options });
     }
 
     // `header` adds members, or is the whole header as a text.
@@ -96,7 +99,7 @@ export class Provider extends Site {
             getResourceServerInfo: () => ({ audience: 'nats', scope: 'read write', accessTokenFormat: 'jwt', jwt: { sign: { alg: keys[0].alg, kid: keys[0].kid } } }),
         };
         const service = { client_id: 'service', client_secret: 'secret', grant_types: ['client_credentials'], response_types: [], redirect_uris: [] };
-        this.handle = new this.Engine(this.url, {
+        this.engine = new this.Engine(this.url, {
             clients: [service, ...this.clients],
             clientDefaults: { id_token_signed_response_alg: keys[0].alg },
             jwks: { keys: keys.map((key) => key.privateJwk) },
@@ -105,7 +108,8 @@ export class Provider extends Site {
             extraTokenClaims: () => ({ team: 'blue' }),
             ...this.configuration,
             features: { clientCredentials: { enabled: true }, resourceIndicators, ...this.configuration.features },
-        }).callback();
+        });
+        this.handle = this.engine.callback();
     }
 
     async token(scope = 'read write') {

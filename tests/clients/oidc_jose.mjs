@@ -7,11 +7,12 @@ import { constants, createHmac } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { ALGORITHMS, Key, encode, keySet, login, now } from './oidc_issuer.mjs';
+import { ALGORITHMS as SHORTER_ALGORITHMS, Key, LONGER_ALGORITHMS, encode, keySet, login, now } from './oidc_issuer.mjs';
 import { Peer, load, runAll } from './peer.mjs';
 import { expectWarnings, LOGIN_REFUSED } from './warnings.mjs';
 
 const jose = load('jose');
+const ALGORITHMS = [...SHORTER_ALGORITHMS, ...LONGER_ALGORITHMS];
 const COUNT = Number(process.argv[2] ?? 10000);
 const ISSUER = 'https://issuer.invalid/realm';
 
@@ -140,7 +141,7 @@ async function compare() {
             const byJose = await jose.jwtVerify(token, set, options).then(() => true, () => false);
             const reply = await login(peer.port, { user, auth_token: token });
             const byMidge = reply === 'PONG';
-            if (!(byMidge ? byJose : how !== 'valid' && reply === 'Authorization Violation'))
+            if (!(byMidge ? byJose : how !== 'valid' && (reply === 'Authorization Violation' || reply === 'Token Expired' && /exp|claim/.test(how))))
                 wrong.push(`${how}: midge replies ${reply}, and jose ${byJose ? 'admits' : 'refuses'} ${token}`);
             const outcome = how === 'valid' ? how : byMidge ? 'altered, both admit' : byJose ? `only jose admits: ${how}` : 'altered, both refuse';
             counts[outcome] = (counts[outcome] ?? 0) + 1;

@@ -38,6 +38,7 @@ PAGES: dict[str, tuple[str, ...]] = {
     "docs/tiered-storage.md": (),
     "docs/safe-defaults.md": (),
     "docs/security.md": (),
+    "docs/grants.md": (),
     "docs/oidc.md": ("openssl",),
     "docs/monitoring.md": ("curl",),
     "docs/upgrading.md": (),

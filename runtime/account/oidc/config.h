@@ -22,7 +22,13 @@ enum oidc_algorithm {
     OIDC_PS256 = 1 << 1,
     OIDC_ES256 = 1 << 2,
     OIDC_EDDSA = 1 << 3,
-    OIDC_ALGORITHMS = (1 << 4) - 1,
+    OIDC_RS384 = 1 << 4,
+    OIDC_RS512 = 1 << 5,
+    OIDC_PS384 = 1 << 6,
+    OIDC_PS512 = 1 << 7,
+    OIDC_ES384 = 1 << 8,
+    OIDC_ES512 = 1 << 9,
+    OIDC_ALGORITHMS = (1 << 10) - 1,
 };
 
 /* A name for a claim inside nested objects. */
@@ -35,6 +41,9 @@ struct oidc_alias {
 struct oidc_condition {
     slice claim;
     struct codec_json_strings patterns;
+    bool
+        booleans[2]; /* It also holds for JSON's false or true, which the file has spelled as `no` or `on`. */
+    bool selects;    /* Only the values that match stand in the rule's subjects. */
 };
 
 struct oidc_rule {
@@ -42,7 +51,14 @@ struct oidc_rule {
     size_t condition_count;
     struct user_config user; /* It has no credentials, and its subjects may contain {{claim}}. */
     uint64_t fingerprint;    /* rules.h */
+    bool adds_up;
 };
+
+/* Returns whether a token that matches both rules gets the permissions of both. */
+static inline bool oidc_rules_add_up(const struct oidc_rule *a, const struct oidc_rule *b)
+{
+    return a->adds_up && b->adds_up && slice_eq(a->user.account, b->user.account);
+}
 
 /* Where an issuer's keys come from. The first of file, url and discovery_url that is set counts. */
 struct oidc_origin {
@@ -60,18 +76,21 @@ struct oidc_issuer {
     unsigned algorithms; /* of enum oidc_algorithm */
     slice type;          /* the required `typ`; empty: any */
     slice user_claim;
-    int64_t clock_skew; /* for `nbf` */
+    slice audience_claim; /* empty: `aud` */
+    int64_t clock_skew;   /* for `nbf` */
     const struct oidc_alias *aliases;
     size_t alias_count;
     struct oidc_rule *rules;
     size_t rule_count;
     slice console_client_id; /* empty: the console does not sign in here */
     struct codec_json_strings console_scopes;
+    slice console_resource; /* RFC 8707; may be empty */
 };
 
 struct oidc_config {
     struct oidc_issuer *issuers;
     size_t issuer_count; /* at least 1 */
+    slice keys_dir;      /* empty: a directory in the store directory, if there is one */
 };
 
 #endif

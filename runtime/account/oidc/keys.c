@@ -3,6 +3,7 @@
 #include "account/oidc/document.h"
 #include "base/hash.h"
 
+#include <assert.h>
 #include <openssl/core_names.h>
 #include <openssl/ec.h>
 #include <openssl/err.h>
@@ -15,15 +16,17 @@ enum {
     RSA_BITS_MIN = 2048,
     RSA_BITS_MAX = 8192,
     RSA_EXPONENT_BITS_MAX = 64,
-    COORDINATE = 32, /* bytes, of both curves */
-    ECDSA_DER_MAX = 2 * COORDINATE + 8,
+    COORDINATE_MAX = 66, /* bytes, of P-521 */
+    ECDSA_DER_MAX = 2 * COORDINATE_MAX + 9,
+    PKCS1 = OIDC_RS256 | OIDC_RS384 | OIDC_RS512,
+    PSS = OIDC_PS256 | OIDC_PS384 | OIDC_PS512,
     SAME_ID_MAX = 4, /* keys that are tried for one token */
     TREE_MAX = 8 * OIDC_KEY_SET_MAX,
 };
 
 struct key {
     EVP_PKEY *public;
-    unsigned algorithms; /* one, or both of RSA */
+    unsigned algorithms; /* one, or all of RSA */
     bool has_id;
     slice id;
 };
@@ -32,19 +35,44 @@ struct oidc_keys {
     atomic_uint refs;
     int64_t time;
     uint64_t fingerprint;
+    slice text;
     struct arena *arena; /* owns this struct */
     size_t count;
     struct key keys[];
 };
 
+static const struct algorithm {
+    const char *name, *digest;
+    size_t coordinate; /* bytes; 0: it is not ECDSA */
+    unsigned bit;
+    char curve[8];
+} algorithms[] = {
+    {"RS256", "SHA256", 0, OIDC_RS256, ""},       {"RS384", "SHA384", 0, OIDC_RS384, ""},
+    {"RS512", "SHA512", 0, OIDC_RS512, ""},       {"PS256", "SHA256", 0, OIDC_PS256, ""},
+    {"PS384", "SHA384", 0, OIDC_PS384, ""},       {"PS512", "SHA512", 0, OIDC_PS512, ""},
+    {"ES256", "SHA256", 32, OIDC_ES256, "P-256"}, {"ES384", "SHA384", 48, OIDC_ES384, "P-384"},
+    {"ES512", "SHA512", 66, OIDC_ES512, "P-521"}, {"EdDSA", NULL, 0, OIDC_EDDSA, ""},
+    {"Ed25519", NULL, 0, OIDC_EDDSA, ""},
+};
+enum { ALGORITHMS = sizeof algorithms / sizeof algorithms[0] };
+
 unsigned oidc_algorithm_of(slice name)
 {
-    static const char *const names[] = {"RS256", "PS256", "ES256", "EdDSA"};
-    for (unsigned i = 0; i < sizeof names / sizeof names[0]; i++) {
-        if (slice_eq_str(name, names[i]))
-            return 1u << i;
+    for (size_t i = 0; i < ALGORITHMS; i++) {
+        if (slice_eq_str(name, algorithms[i].name))
+            return algorithms[i].bit;
     }
     return 0;
+}
+
+/* Returns the first algorithm of a set that is not empty. */
+static const struct algorithm *algorithm_at(unsigned bits)
+{
+    size_t i = 0;
+    assert((bits & OIDC_ALGORITHMS) != 0);
+    while (i + 1 < ALGORITHMS && (algorithms[i].bit & bits) == 0)
+        i++;
+    return &algorithms[i];
 }
 
 /* ---- one key: these return NULL for one that cannot be used ---- */
@@ -87,17 +115,19 @@ static EVP_PKEY *rsa_key(slice modulus, slice exponent)
 }
 
 /* OpenSSL refuses a point that is not on the curve. */
-static EVP_PKEY *p256_key(slice x, slice y)
+static EVP_PKEY *ec_key(const struct algorithm *a, slice x, slice y)
 {
-    uint8_t point[1 + 2 * COORDINATE] = {POINT_CONVERSION_UNCOMPRESSED};
-    char group[] = "P-256";
-    if (x.len != COORDINATE || y.len != COORDINATE)
+    uint8_t point[1 + 2 * COORDINATE_MAX] = {POINT_CONVERSION_UNCOMPRESSED};
+    char group[sizeof a->curve];
+    if (x.len != a->coordinate || y.len != a->coordinate)
         return NULL;
-    memcpy(point + 1, x.ptr, COORDINATE);
-    memcpy(point + 1 + COORDINATE, y.ptr, COORDINATE);
-    OSSL_PARAM params[] = {OSSL_PARAM_construct_utf8_string(OSSL_PKEY_PARAM_GROUP_NAME, group, 0),
-                           OSSL_PARAM_construct_octet_string(OSSL_PKEY_PARAM_PUB_KEY, point, sizeof point),
-                           OSSL_PARAM_construct_end()};
+    memcpy(group, a->curve, sizeof group);
+    memcpy(point + 1, x.ptr, x.len);
+    memcpy(point + 1 + x.len, y.ptr, y.len);
+    OSSL_PARAM params[] = {
+        OSSL_PARAM_construct_utf8_string(OSSL_PKEY_PARAM_GROUP_NAME, group, 0),
+        OSSL_PARAM_construct_octet_string(OSSL_PKEY_PARAM_PUB_KEY, point, 1 + x.len + y.len),
+        OSSL_PARAM_construct_end()};
     return from_params("EC", params);
 }
 
@@ -105,9 +135,11 @@ static unsigned algorithms_of_type(const struct oidc_value *jwk)
 {
     slice type = oidc_string(jwk, "kty"), curve = oidc_string(jwk, "crv");
     if (slice_eq_str(type, "RSA"))
-        return OIDC_RS256 | OIDC_PS256;
-    if (slice_eq_str(type, "EC") && slice_eq_str(curve, "P-256"))
-        return OIDC_ES256;
+        return PKCS1 | PSS;
+    for (size_t i = 0; slice_eq_str(type, "EC") && i < ALGORITHMS; i++) {
+        if (algorithms[i].coordinate > 0 && slice_eq_str(curve, algorithms[i].curve))
+            return algorithms[i].bit;
+    }
     return slice_eq_str(type, "OKP") && slice_eq_str(curve, "Ed25519") ? OIDC_EDDSA : 0;
 }
 
@@ -130,12 +162,13 @@ static struct key read_key(const struct oidc_value *jwk, struct arena *scratch)
                     .id = oidc_string(jwk, "kid")};
     if (oidc_member(jwk, SLICE_LIT("alg")) != NULL)
         k.algorithms &= oidc_algorithm_of(oidc_string(jwk, "alg"));
-    if (k.algorithms == 0 || !permits(jwk, "use", "sig") || !permits(jwk, "key_ops", "verify") ||
+    const bool signs = permits(jwk, "use", "sig") || permits(jwk, "use", "jwt-svid"); /* of a SPIFFE bundle */
+    if (k.algorithms == 0 || !signs || !permits(jwk, "key_ops", "verify") ||
         oidc_member(jwk, SLICE_LIT("d")) != NULL)
         return k;
     slice x = bytes_of(jwk, "x", scratch);
-    if (k.algorithms == OIDC_ES256)
-        k.public = p256_key(x, bytes_of(jwk, "y", scratch));
+    if (algorithm_at(k.algorithms)->coordinate > 0)
+        k.public = ec_key(algorithm_at(k.algorithms), x, bytes_of(jwk, "y", scratch));
     else if (k.algorithms == OIDC_EDDSA)
         k.public = EVP_PKEY_new_raw_public_key(EVP_PKEY_ED25519, NULL, slice_ptr(x), x.len);
     else
@@ -175,6 +208,7 @@ static const char *read_set(slice json, int64_t now, struct arena *scratch, stru
     if (set == NULL)
         return no_memory;
     set->fingerprint = hash_bytes(json, 0);
+    set->text = arena_copy(set->arena, json);
     for (const struct oidc_value *jwk = list->first; jwk != NULL; jwk = jwk->next) {
         struct key k = read_key(jwk, scratch);
         if (k.public == NULL)
@@ -230,6 +264,11 @@ uint64_t oidc_keys_fingerprint(const struct oidc_keys *keys)
     return keys == NULL ? 0 : keys->fingerprint;
 }
 
+slice oidc_keys_text(const struct oidc_keys *keys)
+{
+    return keys->text;
+}
+
 int64_t oidc_keys_time(const struct oidc_keys *keys)
 {
     return keys == NULL ? INT64_MIN : keys->time;
@@ -238,12 +277,13 @@ int64_t oidc_keys_time(const struct oidc_keys *keys)
 /* ---- signatures ---- */
 
 /* JOSE puts r and s side by side, and OpenSSL wants DER. Returns an empty slice on failure. */
-static slice ecdsa_as_der(slice raw, uint8_t der[ECDSA_DER_MAX])
+static slice ecdsa_as_der(slice raw, size_t coordinate, uint8_t der[ECDSA_DER_MAX])
 {
-    if (raw.len != (size_t)2 * COORDINATE)
+    if (raw.len != 2 * coordinate)
         return SLICE_EMPTY;
     ECDSA_SIG *sig = ECDSA_SIG_new();
-    BIGNUM *r = BN_bin2bn(raw.ptr, COORDINATE, NULL), *s = BN_bin2bn(raw.ptr + COORDINATE, COORDINATE, NULL);
+    BIGNUM *r = BN_bin2bn(raw.ptr, (int)coordinate, NULL),
+           *s = BN_bin2bn(raw.ptr + coordinate, (int)coordinate, NULL);
     uint8_t *end = der;
     if (sig != NULL && r != NULL && s != NULL && ECDSA_SIG_set0(sig, r, s) == 1) {
         r = s = NULL;
@@ -258,14 +298,14 @@ static slice ecdsa_as_der(slice raw, uint8_t der[ECDSA_DER_MAX])
 static bool verifies(EVP_PKEY *key, const struct oidc_signature *s)
 {
     uint8_t der[ECDSA_DER_MAX];
-    slice bytes = s->algorithm == OIDC_ES256 ? ecdsa_as_der(s->bytes, der) : s->bytes;
-    if (s->algorithm == OIDC_ES256 ? bytes.len == 0 : bytes.len != (size_t)EVP_PKEY_get_size(key))
+    const struct algorithm *a = algorithm_at(s->algorithm);
+    slice bytes = a->coordinate > 0 ? ecdsa_as_der(s->bytes, a->coordinate, der) : s->bytes;
+    if (a->coordinate > 0 ? bytes.len == 0 : bytes.len != (size_t)EVP_PKEY_get_size(key))
         return false;
     EVP_MD_CTX *ctx = EVP_MD_CTX_new();
     EVP_PKEY_CTX *options;
-    const char *digest = s->algorithm == OIDC_EDDSA ? NULL : "SHA256";
-    bool ok = ctx != NULL && EVP_DigestVerifyInit_ex(ctx, &options, digest, NULL, NULL, key, NULL) == 1;
-    if (ok && s->algorithm == OIDC_PS256)
+    bool ok = ctx != NULL && EVP_DigestVerifyInit_ex(ctx, &options, a->digest, NULL, NULL, key, NULL) == 1;
+    if (ok && (s->algorithm & PSS) != 0)
         ok = EVP_PKEY_CTX_set_rsa_padding(options, RSA_PKCS1_PSS_PADDING) > 0 &&
              EVP_PKEY_CTX_set_rsa_pss_saltlen(options, RSA_PSS_SALTLEN_DIGEST) > 0;
     ok = ok && EVP_DigestVerify(ctx, bytes.ptr, bytes.len, s->input.ptr, s->input.len) == 1;
@@ -278,7 +318,9 @@ static bool verifies(EVP_PKEY *key, const struct oidc_signature *s)
 static bool serves(const struct key *k, const struct oidc_signature *s)
 {
     unsigned possible = k->algorithms & s->allowed;
-    return s->algorithm == ((possible & OIDC_RS256) != 0 ? OIDC_RS256 : possible);
+    if ((possible & OIDC_RS256) != 0)
+        possible &= PKCS1;
+    return (s->algorithm & possible) != 0;
 }
 
 enum oidc_proof oidc_keys_verify(const struct oidc_keys *keys, const struct oidc_signature *s)

@@ -4,8 +4,8 @@
  * and take up to a few milliseconds, so a connection loop leaves both to a job.
  *
  * A set has at most OIDC_KEY_SET_MAX bytes and OIDC_KEYS_MAX usable keys. These are RSA keys of 2,048 to
- * 8,192 bits, and keys of P-256 and Ed25519. Other keys, those for encryption, and those whose private part
- * is published are skipped. */
+ * 8,192 bits, and keys of P-256, P-384, P-521 and Ed25519. Other keys, those for encryption, and those whose
+ * private part is published are skipped. */
 #ifndef ACCOUNT_OIDC_KEYS_H
 #define ACCOUNT_OIDC_KEYS_H
 
@@ -29,6 +29,8 @@ void oidc_keys_unref(struct oidc_keys *keys);
 size_t oidc_keys_count(const struct oidc_keys *keys);
 /* Returns a hash of the text that the set was read from; 0 for NULL. */
 uint64_t oidc_keys_fingerprint(const struct oidc_keys *keys);
+/* Returns the text that the set was read from, which the set owns. */
+slice oidc_keys_text(const struct oidc_keys *keys);
 /* Returns the `now` of oidc_keys_read; INT64_MIN for NULL. */
 int64_t oidc_keys_time(const struct oidc_keys *keys);
 
@@ -48,8 +50,8 @@ enum oidc_proof {
     OIDC_NOT_PROVEN,
 };
 
-/* `keys` may be NULL. Each key serves one algorithm: an RSA key without `alg` serves RS256 if that is
- * allowed, and otherwise PS256. */
+/* `keys` may be NULL. A key serves one algorithm, except that an RSA key without `alg` serves all that are
+ * allowed. If RS256 is allowed, such a key does not serve PSS. */
 enum oidc_proof oidc_keys_verify(const struct oidc_keys *keys, const struct oidc_signature *s);
 
 /* What keeps the issuers' keys current; server/oidc/key_service.h implements it. Any loop may call it. */

@@ -7,8 +7,9 @@
 #include "account/oidc/token.h"
 
 enum {
-    OIDC_VALUE_MAX = 255,    /* bytes of a claim in a subject */
-    OIDC_ENTRIES_MAX = 4096, /* entries of one list after the claims are filled in */
+    OIDC_VALUE_MAX = 255,             /* bytes of a claim in a subject */
+    OIDC_ENTRIES_MAX = 4096,          /* entries of one list after the claims are filled in */
+    OIDC_GRANTED_ENTRIES_MAX = 16384, /* the same with grants, each of which makes up to 33 */
 };
 
 /* Returns the first of the rule's conditions that does not hold, or NULL. */
@@ -17,9 +18,15 @@ const struct oidc_condition *oidc_rule_unmet(const struct oidc_rule *rule, const
 /* Returns the first rule that matches, or NULL with the token's `reason` set. */
 const struct oidc_rule *oidc_rule_for(const struct oidc_issuer *issuer, struct oidc_token *t);
 
-/* Fills the claims into the subjects of `template`. A claim that is a list makes one entry for each element.
- * Returns false with the token's `reason` set if a claim is missing or is not one safe token of a subject. */
-bool oidc_permissions_for(const struct permissions_config *template, const struct oidc_issuer *issuer,
+/* Returns the next matching rule whose permissions are added to those of `after`, or NULL. */
+const struct oidc_rule *oidc_next_added(const struct oidc_issuer *issuer, const struct oidc_rule *after,
+                                        const struct oidc_token *t);
+
+/* Fills the claims into the permissions of the deciding rule and of those that add to it. A claim that is a
+ * list makes one entry for each selected element; an allow list leaves out those that are not one safe token
+ * of a subject. Returns false with the token's `reason` set for any other such value, and for an entry
+ * without a usable one. */
+bool oidc_permissions_for(const struct oidc_rule *rule, const struct oidc_issuer *issuer,
                           struct oidc_token *t, struct permissions_config *out);
 
 /* Returns what is wrong with the {{claim}} references of a subject or queue name, as a static text, or NULL.
@@ -27,10 +34,12 @@ bool oidc_permissions_for(const struct permissions_config *template, const struc
 const char *oidc_template_fault(slice text);
 
 /* Sets the fingerprint of each rule. It is never 0, is the same on every server, and changes with the rule,
- * with the rules before it, and with the issuer's name, audiences and aliases. So a stored login still has
- * its permissions if its fingerprint is configured. */
+ * with the rules before it or that add to it, and with the issuer's name, audiences and aliases. So a stored
+ * login still has its permissions if its fingerprint is configured. */
 void oidc_set_fingerprints(struct oidc_issuer *issuer);
-/* `config` may be NULL. */
-bool oidc_has_fingerprint(const struct oidc_config *config, uint64_t fingerprint);
+/* Returns the issuer of the rule with this fingerprint and sets the rule's index, or returns NULL. `config`
+ * may be NULL. */
+const struct oidc_issuer *oidc_find_fingerprint(const struct oidc_config *config, uint64_t fingerprint,
+                                                size_t *rule);
 
 #endif

@@ -30,15 +30,26 @@ static slice take_part(slice *rest)
 
 /* ---- whose token it is ---- */
 
+/* A JWT-SVID needs no `iss`. Its trust domain, such as spiffe://example.org, then counts as its issuer.
+ * Returns an empty slice for a subject that is no SPIFFE ID. */
+static slice trust_domain_of(slice subject)
+{
+    const slice scheme = SLICE_LIT("spiffe://");
+    const uint8_t *path = slice_starts(subject, scheme)
+                              ? memchr(subject.ptr + scheme.len, '/', subject.len - scheme.len)
+                              : NULL;
+    return path == NULL ? SLICE_EMPTY : slice_first(subject, (size_t)(path - subject.ptr));
+}
+
 static const struct oidc_issuer *issuer_named(const struct oidc_config *config,
-                                              const struct codec_json_token *string)
+                                              const struct codec_json_token *string, bool is_subject)
 {
     uint8_t name[OIDC_ISSUER_MAX];
     if (codec_json_decode(string, NULL) > sizeof name)
         return NULL;
-    size_t len = codec_json_decode(string, name);
+    const slice text = slice_make(name, codec_json_decode(string, name));
     for (size_t i = 0; i < config->issuer_count; i++) {
-        if (slice_eq(config->issuers[i].name, slice_make(name, len)))
+        if (slice_eq(config->issuers[i].name, is_subject ? trust_domain_of(text) : text))
             return &config->issuers[i];
     }
     return NULL;
@@ -47,22 +58,26 @@ static const struct oidc_issuer *issuer_named(const struct oidc_config *config,
 /* Of several members `iss`, the last one that is configured counts. */
 static const struct oidc_issuer *issuer_in(const struct oidc_config *config, slice json)
 {
-    const struct oidc_issuer *found = NULL;
+    const struct oidc_issuer *found = NULL, *domain = NULL;
+    bool has_iss = false;
     struct codec_json parser;
     struct codec_json_token token;
     codec_json_init(&parser, json);
     if (codec_json_next(&parser, &token) != CODEC_JSON_OBJECT)
         return NULL;
     while (codec_json_next(&parser, &token) == CODEC_JSON_KEY) {
-        bool is_iss = codec_json_key_is(&token, SLICE_LIT("iss"));
+        bool is_iss = codec_json_key_is(&token, SLICE_LIT("iss")),
+             is_sub = codec_json_key_is(&token, SLICE_LIT("sub"));
         enum codec_json_event value = codec_json_next(&parser, &token);
         const struct oidc_issuer *named =
-            is_iss && value == CODEC_JSON_STRING ? issuer_named(config, &token) : NULL;
-        found = named != NULL ? named : found;
+            (is_iss || is_sub) && value == CODEC_JSON_STRING ? issuer_named(config, &token, is_sub) : NULL;
+        has_iss |= is_iss;
+        if (named != NULL)
+            *(is_iss ? &found : &domain) = named;
         if (!codec_json_skip(&parser, value, &token, NULL))
             break;
     }
-    return found;
+    return has_iss ? found : domain;
 }
 
 static bool is_base64url(uint8_t c)
@@ -225,9 +240,18 @@ static bool check_type(struct oidc_token *t, const struct oidc_issuer *issuer)
                              oidc_quote(issuer->type).text);
 }
 
+/* An alias `aud` counts only for a token without that claim, because earlier releases ignore it here. */
+static const struct oidc_value *audience_of(const struct oidc_token *t, const struct oidc_issuer *issuer)
+{
+    const struct oidc_value *aud = oidc_member(t->claims, SLICE_LIT("aud"));
+    if (issuer->audience_claim.len > 0)
+        return oidc_token_claim(t, issuer, issuer->audience_claim);
+    return aud != NULL ? aud : oidc_token_claim(t, issuer, SLICE_LIT("aud"));
+}
+
 static bool check_audience(struct oidc_token *t, const struct oidc_issuer *issuer)
 {
-    const struct oidc_value *all = oidc_member(t->claims, SLICE_LIT("aud"));
+    const struct oidc_value *all = audience_of(t, issuer);
     for (const struct oidc_value *v = oidc_first(all); v != NULL; v = oidc_next(all, v)) {
         for (size_t i = 0; v->kind == CODEC_JSON_STRING && i < issuer->audiences.count; i++) {
             if (slice_eq(v->text, issuer->audiences.items[i]))
@@ -253,7 +277,6 @@ static bool read_time(struct oidc_token *t, const char *name, double *seconds)
     return true;
 }
 
-/* The skew does not apply to `exp`, because the connection ends then. */
 static bool check_times(struct oidc_token *t, const struct oidc_issuer *issuer, int64_t now)
 {
     double expires = -1, begins = 0, issued = 0;
@@ -263,8 +286,6 @@ static bool check_times(struct oidc_token *t, const struct oidc_issuer *issuer, 
     if (expires < 0)
         return oidc_token_refuse(t, "it has no expiry (exp)");
     t->expires = (int64_t)expires;
-    if (t->expires <= now || t->expires == 0)
-        return oidc_token_refuse(t, "it expired %" PRId64 " s ago", now - t->expires);
     return begins <= (double)latest_begin ||
            oidc_token_refuse(t, "it becomes valid in %" PRId64 " s", (int64_t)begins - now);
 }
@@ -295,8 +316,14 @@ bool oidc_token_accept(struct oidc_token *t, const struct oidc_issuer *issuer, i
 {
     if (t->claims == NULL)
         return false;
-    if (!slice_eq(oidc_string(t->claims, "iss"), issuer->name))
+    const bool has_iss = oidc_member(t->claims, SLICE_LIT("iss")) != NULL;
+    if (!slice_eq(has_iss ? oidc_string(t->claims, "iss") : trust_domain_of(oidc_string(t->claims, "sub")),
+                  issuer->name))
         return oidc_token_refuse(t, "its issuer is %s", oidc_quote(oidc_string(t->claims, "iss")).text);
-    return check_type(t, issuer) && check_audience(t, issuer) && check_times(t, issuer, now) &&
-           name_user(t, issuer);
+    if (!check_type(t, issuer) || !check_audience(t, issuer) || !check_times(t, issuer, now) ||
+        !name_user(t, issuer))
+        return false;
+    /* The skew does not apply to `exp`, because the connection ends then. */
+    t->only_expired = t->expires <= now || t->expires == 0;
+    return !t->only_expired || oidc_token_refuse(t, "it expired %" PRId64 " s ago", now - t->expires);
 }

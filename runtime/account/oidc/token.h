@@ -21,7 +21,8 @@ struct oidc_token {
     char reason[OIDC_REASON_MAX];    /* of a refusal */
     /* After oidc_token_accept: */
     slice user;
-    int64_t expires; /* Unix seconds */
+    int64_t expires;   /* Unix seconds */
+    bool only_expired; /* The token was refused for its `exp` alone, and `user` is set. */
 
     /* private */
     slice text, type;

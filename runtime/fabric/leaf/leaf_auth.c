@@ -50,6 +50,8 @@ static void refuse(struct leaf *f, const struct leaf_check *c)
         link_refuse(&f->link, "Credentials Revoked", "User Authentication Revoked");
     if (f->link.conn.closing)
         return;
+    if (!c->again)
+        atomic_fetch_add(&leaf_nodes_of(f)->options.client_host->refused_logins[a->refusal], 1);
     if (!c->again && c->request.password.len + c->request.token.len > 0)
         guesses_add(guesses_of(f), f->link.ip, guessed_name(c), c->loop->now);
     auth_error_text(&c->request, text, sizeof text);

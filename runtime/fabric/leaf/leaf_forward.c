@@ -220,7 +220,8 @@ static bool allows(void *ctx, slice subject)
 
 static bool checks_targets(const struct leaf *f)
 {
-    return f->principal.perms != NULL && leaf_hardening(f)->check_targets;
+    return f->principal.perms != NULL &&
+           (leaf_hardening(f)->check_targets || permissions_have_grants(f->principal.perms));
 }
 
 /* Returns whether the message is a dead letter that the user's permissions can judge. It warns once of any
@@ -254,7 +255,8 @@ static bool passes_permissions(struct leaf *f, struct delivery *d, struct target
     return (!checks_dead_letter(f, m) || targets_allow_dead_letter(c, m->hdr)) &&
            (m->hdr.len == 0 || targets_allow_response_topic(c, d, f->principal.account, m->hdr)) &&
            (!checks_targets(f) || targets_allowed(c, m)) &&
-           (!leaf_hardening(f)->check_reads || stream_reads_allowed(c, m));
+           (!(leaf_hardening(f)->check_reads || permissions_have_grants(f->principal.perms)) ||
+            stream_reads_allowed(c, m));
 }
 
 static bool may_use_targets(struct leaf *f, struct delivery *d, const struct message *m)

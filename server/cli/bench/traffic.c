@@ -217,7 +217,7 @@ static void prepare_sender(struct client *c, size_t index)
     c->quota = t->count / t->senders + (index < t->count % t->senders);
     c->pace = (struct pace){t->rate > 0 ? (double)index / t->rate : 0, t->rate / (double)t->senders};
     if (has_replies) {
-        c->inbox = cli_format("%s.%.*s", settings_get()->inbox_prefix, CLI_S(cli_random_text(ID_LEN)));
+        c->inbox = cli_format("%s.%.*s", connection_inbox_prefix(), CLI_S(cli_random_text(ID_LEN)));
         c->wire.on_message = t->kind == TRAFFIC_STORE  ? check_ack
                              : t->kind == TRAFFIC_PULL ? take_pulled
                                                        : check_status;

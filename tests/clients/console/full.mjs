@@ -262,8 +262,10 @@ async function oidc(user) {
         handle(request, response);
     };
     provider.lifetime = 15;
+    const forms = [];
+    provider.engine.on('grant.success', ({ oidc: { body } }) => forms.push(body));
     const peer = await Peer.start(`jetstream: enabled\nwebsocket { listen: "127.0.0.1:${port}", no_tls: true, same_origin: true, console: true }
-        oidc { issuers: [{ issuer: "${provider.url}", audience: nats, console { client_id: console, scopes: [openid, read] }
+        oidc { issuers: [{ issuer: "${provider.url}", audience: nats, console { client_id: console, scopes: [openid, read], resource: "urn:nats" }
             rules: [{ permissions { subscribe: "_INBOX.>", publish: ["$JS.API.>", "people.{{sub}}"] } }] }] }`);
     await peer.logs(/The console is at/);
     assert.match((await fetch(url)).headers.get('content-security-policy'), new RegExp(`connect-src 'self' ${provider.url};`));
@@ -283,7 +285,9 @@ async function oidc(user) {
     await user.sees('You may not publish to people.bob');
 
     // The session outlasts its first token.
-    await soon('a refresh', async () => assert(grants.length >= 2));
+    await soon('a refresh', async () => assert(forms.length >= 2));
+    assert.match(forms[1].scope, /read/); // Entra refuses a refresh without the scopes.
+    assert.deepEqual(forms.slice(0, 2).map((form) => form.resource), ['urn:nats', 'urn:nats']);
     await user.sees(/connected.*ada/, 'header');
     await user.fill({ to: 'people.ada' });
     await user.commit('Send', 'Published to people.ada');

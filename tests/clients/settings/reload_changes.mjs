@@ -90,7 +90,7 @@ export function changesOf(site) {
 
     add('oidc.issuers', LEAF, issuer, { issuer: `${ISSUER}/other` }, 'keys');
     add('oidc.issuers', LEAF, issuer, {
-        audience: 'other', claims: { roles: ['realm', 'roles'] }, user_claim: 'email', refresh: '2h', algorithms: 'RS256',
+        audience: 'other', claims: { roles: ['realm', 'roles'] }, user_claim: 'email', audience_claim: 'client_id', refresh: '2h', algorithms: 'RS256',
         token_type: 'at+jwt', clock_skew: '1m',
     });
     add('oidc.issuers', LEAF, issuer, {
@@ -99,10 +99,12 @@ export function changesOf(site) {
         discovery_url: (block) => Object.assign(block, { jwks_url: undefined, discovery_url: `${site.issuer.url}/discovery` }),
     }, 'keys');
     add('oidc', LEAF, 'oidc', { issuers: () => (site.published = site.keys.slice(1)) }, 'keys'); // The issuer withdraws a key.
+    add('oidc', LEAF, 'oidc', { keys_dir: `${site.file('keys', '')}.saved` });
     add('oidc.issuers.rules', LEAF, `${issuer}.rules.0`, {
+        select: { sub: 'old' }, add_up: true,
         match: { sub: 'old' }, account: 'B', permissions: { publish: { deny: 'probe' } }, allowed_connection_types: ['MQTT'], proxy_required: true, rate_limit: RATE,
     });
-    for (const key of ['client_id', 'scopes'])
+    for (const key of ['client_id', 'scopes', 'resource'])
         add('oidc.issuers.console', LEAF, issuer, { [key]: (block) => (block.console = { client_id: 'console', scopes: [key] }) });
     add('proxies', LEAF, 'proxies', { trusted: [{ key: site.proxies[1].getPublicKey() }] }, 'proxies');
     add('proxies.trusted', LEAF, 'proxies.trusted.1', { key: site.proxies[0].getPublicKey() }, 'proxies');

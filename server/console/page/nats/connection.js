@@ -329,7 +329,7 @@ export class Connection extends EventTarget {
         const [, action, quoted] =
             /^Permissions Violation for (Publish|Subscription) to "((?:[^"\\]|\\.)*)"/.exec(text) ?? [];
         if (action === undefined)
-            return /authorization|authentication (expired|revoked)/i.test(text)
+            return /authorization|authentication (expired|revoked)|token expired/i.test(text)
                 ? new LoginError(text)
                 : new Error(text);
         const subject = unquote(quoted);

@@ -8,9 +8,15 @@ import { claimsOf } from './logins.js';
 const PENDING = 'oidc';
 const TIMEOUT_MS = 10000;
 
-/** @typedef {{ issuer: string, discovery_url: string, client_id: string, scopes: string[], audiences: string[] }} Issuer */
+/** @typedef {{ issuer: string, discovery_url: string, client_id: string, scopes: string[], audiences: string[], resource?: string }} Issuer */
 
 const redirectUri = () => location.origin + location.pathname;
+
+/** @type {(issuer: Issuer) => string} */
+const scopeOf = ({ scopes }) => scopes.join(' ') || 'openid';
+
+/** @type {(issuer: Issuer) => Record<string, string>} the resource indicator of RFC 8707 */
+const resourceOf = ({ resource }) => (resource ? { resource } : {});
 
 /**
  * @param {string} url
@@ -60,7 +66,8 @@ export async function beginSignIn(issuer) {
         response_type: 'code',
         client_id: issuer.client_id,
         redirect_uri: redirectUri(),
-        scope: issuer.scopes.join(' ') || 'openid',
+        scope: scopeOf(issuer),
+        ...resourceOf(issuer),
         state,
         code_challenge: toBase64Url(await crypto.subtle.digest('SHA-256', encode(verifier))).replaceAll('=', ''),
         code_challenge_method: 'S256',
@@ -112,7 +119,7 @@ export async function finishSignIn(issuers) {
 
     const endpoint = (await discover(issuer)).token;
     /** @type {(form: Record<string, string>) => Promise<Config>} */
-    const exchange = (form) => fetchJson(endpoint, { client_id: issuer.client_id, ...form });
+    const exchange = (form) => fetchJson(endpoint, { client_id: issuer.client_id, ...resourceOf(issuer), ...form });
     const grant = await exchange({
         grant_type: 'authorization_code',
         code: response.get('code') ?? '',
@@ -125,7 +132,9 @@ export async function finishSignIn(issuers) {
 
     /** @returns {Promise<void>} */
     const renew = async () => {
-        const fresh = await exchange({ grant_type: 'refresh_token', refresh_token: refreshToken });
+        // Entra needs the scopes again, and other issuers refuse any that they have not granted.
+        const scope = grant.scope || scopeOf(issuer);
+        const fresh = await exchange({ grant_type: 'refresh_token', refresh_token: refreshToken, scope });
         refreshToken = fresh.refresh_token ?? refreshToken;
         token = tokenOf(issuer, fresh);
     };

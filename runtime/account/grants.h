@@ -1,0 +1,58 @@
+/* grants.h: permissions that name a stream, consumer, bucket, object store or service (docs/grants.md).
+ *
+ * A grant is expanded into ordinary allow lists before anything is enforced. A name may contain {{claim}},
+ * which stays in the subjects until a token fills it in. The functions are pure, and allocate in the caller's
+ * arena. */
+#ifndef ACCOUNT_GRANTS_H
+#define ACCOUNT_GRANTS_H
+
+#include "account/permissions.h"
+#include "base/arena.h"
+
+/* The configuration and the commands make their keys and flags from this list. X(kind, key, flag, value,
+ * help)
+ */
+/* clang-format off */
+#define GRANTS(X) \
+    X(GRANT_READ_STREAM, "read_stream", "read-stream", "STREAM", "get the stream's info and messages") \
+    X(GRANT_USE_CONSUMER, "use_consumer", "use-consumer", "STREAM.CONSUMER", "pull from the consumer, and ack") \
+    X(GRANT_CREATE_CONSUMERS, "create_consumers", "create-consumers", "STREAM", "read the stream, and create, use and delete its consumers") \
+    X(GRANT_MANAGE_STREAM, "manage_stream", "manage-stream", "STREAM", "create, change, purge and delete the stream and its consumers") \
+    X(GRANT_READ_BUCKET, "read_bucket", "read-bucket", "BUCKET", "get, list and watch the bucket's keys") \
+    X(GRANT_WRITE_BUCKET, "write_bucket", "write-bucket", "BUCKET", "read, put and delete the bucket's keys") \
+    X(GRANT_MANAGE_BUCKET, "manage_bucket", "manage-bucket", "BUCKET", "write, create, change and delete the bucket") \
+    X(GRANT_READ_OBJECTS, "read_objects", "read-objects", "STORE", "get, list and watch the store's objects") \
+    X(GRANT_WRITE_OBJECTS, "write_objects", "write-objects", "STORE", "read, put and delete the store's objects") \
+    X(GRANT_MANAGE_OBJECTS, "manage_objects", "manage-objects", "STORE", "write, create, change and delete the object store") \
+    X(GRANT_OFFER_SERVICE, "offer_service", "offer-service", "SERVICE", "receive the service's requests, and reply") \
+    X(GRANT_CALL_SERVICE, "call_service", "call-service", "SERVICE", "send requests to the service") \
+    X(GRANT_INBOX, "inbox", "inbox", "PREFIX", "receive replies below this prefix, instead of the shared _INBOX")
+/* clang-format on */
+
+#define GRANT_KIND(kind, key, flag, value, help) kind,
+enum grant_kind { GRANTS(GRANT_KIND) GRANT_KINDS };
+#undef GRANT_KIND
+
+enum { GRANT_NAME_MAX = 1024 }; /* bytes */
+
+/* A user JWT with this tag has lists that were made from grants. */
+#define GRANTS_TAG "midge.grants"
+
+struct grant {
+    enum grant_kind kind;
+    slice name;
+};
+
+/* Returns what is wrong with the grant's name, as a static text, or NULL. */
+const char *grant_fault(const struct grant *);
+
+/* Adds the subjects of one or more grants without a fault to the allow lists of *p, and sets `has_grants`.
+ * Unless a grant or the subscribe list names an inbox, the last subscribe entry is then the shared inbox.
+ * Returns false on allocation failure. */
+bool grants_expand(const struct grant *grants, size_t count, struct permissions_config *p, struct arena *);
+
+/* Returns whether the subscribe allow list names an inbox, apart from the shared one that grants have added.
+ */
+bool grants_has_own_inbox(const struct permissions_config *);
+
+#endif

@@ -1,0 +1,403 @@
+// grants.mjs [PART [SEED]]: grants (docs/grants.md). Each one suffices for its job with nats.js and with midge's commands, on one
+// server and on three, and none reaches a neighbour.
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { until } from './cluster.mjs';
+import { Peer, WAIT_MS, freePort, load, nats, next, runAll, within } from './peer.mjs';
+import { expectWarnings, PLAINTEXT, VIOLATION } from './warnings.mjs';
+
+const { jetstream, jetstreamManager } = load('@nats-io/jetstream');
+const { Kvm } = load('@nats-io/kv');
+const { Objm } = load('@nats-io/obj');
+const PATIENT = { timeout: 3 * WAIT_MS }; // The JetStream client writes into its options, so it gets a copy.
+
+const directory = mkdtempSync(join(tmpdir(), 'grants-test-'));
+process.on('exit', () => rmSync(directory, { recursive: true }));
+
+let state = Number(process.argv[3] ?? 1);
+function pick(list) {
+    state = (Math.imul(state, 1664525) + 1013904223) >>> 0;
+    return list[Math.floor(state / 2 ** 32 * list.length)];
+}
+
+// ---- one user for each grant ----
+
+const GRANTS = {
+    read_stream: 'ORDERS', use_consumer: 'ORDERS.packer', create_consumers: 'ORDERS', manage_stream: 'OWN',
+    read_bucket: 'prices', write_bucket: 'prices', manage_bucket: 'own', read_objects: 'files', write_objects: 'files', manage_objects: 'own',
+    offer_service: 'billing', call_service: 'billing',
+};
+const line = ([key, name]) => `${key}: "${name}"`;
+const user = (name, permissions) => `{ user: ${name}, password: p, permissions { ${permissions}, inbox: "_INBOX_${name}" } }`;
+const USERS = `authorization { timeout: 30, users: [{ user: admin, password: p }
+    ${Object.entries(GRANTS).map((grant) => user(grant[0], line(grant) + (grant[0] === 'manage_stream' ? ', subscribe: "own.>"' : ''))).join('\n')}
+    ${user('all', `${Object.entries(GRANTS).map(line).join(', ')}, subscribe: "own.>"`)}
+    ${user('copier', 'manage_stream: COPY, read_stream: ORDERS, read_bucket: prices, publish: "$KV.prices.mine"')}
+    ${user('denied', 'write_bucket: prices, publish { deny: "$KV.prices.fixed" }')}
+] }`;
+
+const connect = (peer, name) => peer.connect({ user: name, pass: 'p', inboxPrefix: `_INBOX_${name}` });
+
+function midge(args, input = '') {
+    return new Promise((done) => {
+        const child = execFile(process.env.SERVER_UNDER_TEST, args, { cwd: directory }, (error, out, err) => done({ code: error?.code ?? 0, out, err }));
+        child.stdin.on('error', () => {}).end(input);
+    });
+}
+
+async function succeeds(args, input) {
+    const { code, out, err } = await midge(args, input);
+    assert.equal(code, 0, `${args.join(' ')}: ${err}`);
+    return out;
+}
+
+async function start(count, more = '') {
+    const routes = [await freePort(), await freePort(), await freePort()];
+    const cluster = (i) => `cluster { name: C, listen: "127.0.0.1:${routes[i]}", routes: ${JSON.stringify(routes.map((r) => `nats://127.0.0.1:${r}`))} }`;
+    const peers = [];
+    for (let i = 0; i < count; i++)
+        peers.push(await Peer.start(`server_name: s${i}\njetstream {}\n${USERS}\n${count > 1 ? cluster(i) : ''}\n${more}`));
+    const admin = await connect(peers[0], 'admin');
+    const [jsm, js] = [await jetstreamManager(admin, { checkAPI: false }), jetstream(admin, { ...PATIENT })];
+    const create = (what, make) => until(what, () => make().then(() => true));
+    for (const [name, consumer] of [['ORDERS', 'packer'], ['ORDERS', 'other'], ['HR', 'packer']]) {
+        await create(name, () => jsm.streams.add({ name, subjects: [name.toLowerCase()], num_replicas: count, allow_direct: true }));
+        await create(consumer, () => jsm.consumers.add(name, { durable_name: consumer, ack_policy: 'explicit' }));
+    }
+    for (let i = 1; i <= 4; i++)
+        await Promise.all([js.publish('orders', `order ${i}`), js.publish('hr', 'secret')]);
+    for (const [bucket, store, value] of [['prices', 'files', 'one'], ['hr', 'hr', 'secret']]) {
+        await create(bucket, async () => (await new Kvm(js).create(bucket, { replicas: count, history: 5 })).put('a', value));
+        await create(store, async () => (await new Objm(js).create(store, { replicas: count })).putBlob({ name: 'a' }, Buffer.from(value)));
+    }
+    const close = async () => {
+        await admin.close();
+        for (const peer of peers.slice(1))
+            await peer.close();
+        return peers[0];
+    };
+    return { peers, admin, jsm, close };
+}
+
+// ---- the jobs ----
+
+async function first(iterable) {
+    for await (const item of await iterable)
+        return item;
+}
+
+const text = (bytes) => Buffer.from(bytes).toString();
+
+// Each gets its user's JetStream client and manager, a function that runs a command as that user, and the number of servers.
+const jobs = {
+    async read_stream({ jsm, run }) {
+        assert.equal((await jsm.streams.getMessage('ORDERS', { seq: 1 })).string(), 'order 1');
+        await until('a direct get', async () => (await jsm.direct.getMessage('ORDERS', { last_by_subj: 'orders' }))?.string() === 'order 4');
+        assert.match(await run('stream', 'get', 'ORDERS', '2'), /order 2/);
+        assert.match(await run('stream', 'info', 'ORDERS'), /orders/);
+        assert.deepEqual((await run('stream', 'ls')).match(/^(ORDERS|HR)/gm), ['ORDERS']);
+    },
+    async use_consumer({ js, run }) {
+        const message = await (await js.consumers.get('ORDERS', 'packer')).next();
+        assert.equal(message.string(), 'order 1');
+        assert.ok(await message.ackAck(PATIENT));
+        assert.match(await run('consumer', 'next', 'ORDERS', 'packer'), /order 2/);
+        await run('consumer', 'info', 'ORDERS', 'packer');
+    },
+    async create_consumers({ js, jsm, run }) {
+        assert.equal((await (await js.consumers.get('ORDERS')).next()).string(), 'order 1');
+        await jsm.consumers.add('ORDERS', { durable_name: 'mine', filter_subject: 'orders', ack_policy: 'explicit' });
+        assert.ok(await (await (await js.consumers.get('ORDERS', 'mine')).next()).ackAck(PATIENT));
+        await jsm.consumers.delete('ORDERS', 'mine');
+        await run('consumer', 'add', 'ORDERS', 'second', '--pull');
+        assert.match(await run('consumer', 'ls', 'ORDERS'), /second/);
+        await run('consumer', 'rm', 'ORDERS', 'second', '--force');
+        assert.match(await run('sub', '--stream', 'ORDERS', '--all', '--count', '1'), /order 1/);
+    },
+    async manage_stream({ jsm, run, count }) {
+        await jsm.streams.add({ name: 'OWN', subjects: ['own.a'], num_replicas: count });
+        await jsm.streams.update('OWN', { subjects: ['own.>'] });
+        await jsm.streams.purge('OWN');
+        await jsm.streams.delete('OWN');
+        await run('stream', 'add', 'OWN', '--subjects', 'own.>', '--replicas', `${count}`);
+        await run('stream', 'edit', 'OWN', '--description', 'mine', '--force');
+        await run('stream', 'backup', 'OWN', `backup-${count}`);
+        await run('stream', 'purge', 'OWN', '--force');
+        await run('stream', 'rm', 'OWN', '--force');
+    },
+    async read_bucket({ js, run }) {
+        const kv = await new Kvm(js).open('prices');
+        await until('the value', async () => (await kv.get('a'))?.string() === 'one');
+        assert.equal(await first(kv.keys()), 'a');
+        assert.equal((await first(kv.watch())).key, 'a');
+        assert.match(await run('kv', 'get', 'prices', 'a'), /one/);
+        assert.match(await run('kv', 'ls', 'prices'), /a/);
+        assert.match(await run('kv', 'history', 'prices', 'a'), /one/);
+        assert.equal(await run('kv', 'ls', '--names'), 'prices\n');
+    },
+    async write_bucket({ js, run }) {
+        const kv = await new Kvm(js).open('prices');
+        await kv.update('b', 'three', await kv.create('b', 'two'));
+        await kv.delete('b');
+        await kv.purge('b');
+        await run('kv', 'put', 'prices', 'c', 'four');
+        await run('kv', 'del', 'prices', 'c', '--force');
+    },
+    async manage_bucket({ js, run, count }) {
+        const kv = await new Kvm(js).create('own', { replicas: count });
+        await kv.put('a', 'one');
+        await kv.destroy();
+        await run('kv', 'add', 'own', '--replicas', `${count}`);
+        await run('kv', 'put', 'own', 'a', 'one');
+        await run('kv', 'del', 'own', '--force');
+    },
+    async read_objects({ js, run }) {
+        const store = await new Objm(js).open('files');
+        assert.equal(text(await store.getBlob('a')), 'one');
+        assert.deepEqual((await store.list()).map(({ name }) => name), ['a']);
+        await run('object', 'get', 'files', 'a', '--output', 'got', '--force');
+        assert.equal(readFileSync(join(directory, 'got'), 'utf8'), 'one');
+        assert.match(await run('object', 'ls', 'files'), /a/);
+        assert.equal(await run('object', 'ls', '--names'), 'files\n');
+    },
+    async write_objects({ js, run }) {
+        const store = await new Objm(js).open('files');
+        for (const size of [10, 3 << 20]) // The second replaces the first, and needs flow control.
+            await store.putBlob({ name: 'b' }, Buffer.alloc(size));
+        assert.equal((await store.getBlob('b')).length, 3 << 20);
+        await store.delete('b');
+        await run('object', 'put', 'files', 'got');
+        await run('object', 'del', 'files', 'got', '--force');
+    },
+    async manage_objects({ js, run, count }) {
+        const store = await new Objm(js).create('own', { replicas: count });
+        await store.putBlob({ name: 'a' }, Buffer.from('one'));
+        await store.destroy();
+        await run('object', 'add', 'own', '--replicas', `${count}`);
+        await run('object', 'del', 'own', '--force');
+    },
+};
+
+async function services(peers, runAs) {
+    const [offerer, caller] = [await connect(peers[0], 'offer_service'), await connect(peers.at(-1), 'call_service')];
+    for (const subject of ['billing', 'billing.*', '$SRV.PING', '$SRV.INFO.billing', '$SRV.STATS.billing.id'])
+        offerer.subscribe(subject, { queue: 'q', callback: (_, m) => m?.respond('paid') });
+    for (const subject of ['billing', 'billing.pay', '$SRV.INFO.billing', '$SRV.STATS.billing.id'])
+        await until(subject, async () => (await caller.request(subject)).string() === 'paid');
+    assert.match(await runAs('call_service', 'request', 'billing.pay', 'x'), /paid/);
+    const replier = runAs('offer_service', 'reply', 'billing.refund.now', 'refunded', '--count', '1');
+    await until('the replier', async () => (await caller.request('billing.refund.now', '', PATIENT)).string() === 'refunded');
+    await replier;
+    await Promise.all([offerer.close(), caller.close()]);
+}
+
+async function doJobs(count) {
+    const { peers, close } = await start(count);
+    const runAs = (name, ...args) => succeeds([...args, '-s', `127.0.0.1:${pick(peers).port}`, '--user', name, '--password', 'p', '--timeout', '30s']);
+    for (const [name, job] of Object.entries(jobs)) {
+        const nc = await connect(pick(peers), name);
+        await job({ js: jetstream(nc, { ...PATIENT }), jsm: await jetstreamManager(nc, { ...PATIENT }), run: (...args) => runAs(name, ...args), count });
+        await nc.close();
+    }
+    await services(peers, runAs);
+    return close(); // No violation may be in a log.
+}
+
+// ---- the neighbours ----
+
+// Returns the subjects of the server's own table of requests, and of those that streams and consumers serve themselves.
+function apiPatterns() {
+    const table = readFileSync('runtime/jetstream/api/routes.c', 'utf8').match(/(?<=")[A-Z][A-Z_]+(\.[A-Z_*>]+)+(?=")/g);
+    assert.ok(table.length > 30);
+    return [...new Set([...table, 'DIRECT.GET.*', 'DIRECT.GET.*.>', 'CONSUMER.MSG.NEXT.*.*', 'CONSUMER.RESET.*.*'])];
+}
+
+const NEIGHBOURS = { HR: 'hr', KV_hr: '$KV.hr.a', OBJ_hr: '$O.hr.>' };
+
+async function snapshot(jsm) {
+    const streams = await Promise.all(Object.keys(NEIGHBOURS).map((name) => jsm.streams.info(name)));
+    const consumers = await Promise.all([['HR', 'packer'], ['ORDERS', 'other']].map((names) => jsm.consumers.info(...names)));
+    return [...streams, ...consumers].map(({ created, config, state, delivered, ack_floor, num_waiting, paused }) =>
+        ({ created, config, state, delivered, ack_floor, num_waiting, paused }));
+}
+
+// Sends requests, and collects the refusals and whatever reaches the user's inboxes.
+async function prober(peer, name) {
+    const nc = await connect(peer, name), inbox = `_INBOX_${name}.probe`, errors = [], got = [];
+    nc.subscribe(`_INBOX_${name}.>`, { callback: (_, m) => got.push(m?.string()) });
+    (async () => {
+        for await (const event of nc.status())
+            errors.push(`${event.error?.message}`);
+    })();
+    let expected = 0;
+    return {
+        nc, inbox, errors, got,
+        refused(subject, body = '', options = { reply: inbox }) {
+            nc.publish(subject, typeof body === 'string' ? body : JSON.stringify(body), options);
+            expected++;
+        },
+        async finish(more = 0) {
+            await nc.flush();
+            await until(`the refusals of ${name}`, async () => errors.length >= expected + more || `${errors.length} of ${expected + more}`, WAIT_MS);
+            assert.deepEqual(errors.filter((error) => !/^Permissions Violation/.test(error)), []);
+            assert.deepEqual(got, []);
+            await nc.close();
+        },
+    };
+}
+
+function bodyFor(stream, inbox) {
+    return pick(['', { seq: 1 }, { batch: 1 }, { name: stream, subjects: [NEIGHBOURS[stream]] }, { deliver_subject: inbox },
+        { stream_name: stream, config: { durable_name: 'packer', deliver_subject: inbox } }]);
+}
+
+async function neighbours() {
+    const { peers: [peer], admin, jsm, close } = await start(1);
+    const before = await snapshot(jsm), patterns = apiPatterns();
+    for (const name of [...Object.keys(GRANTS), 'all']) {
+        const p = await prober(peer, name);
+        for (const pattern of patterns) {
+            for (const stream of [...Object.keys(NEIGHBOURS), '*', '>']) {
+                const names = pattern.startsWith('ACCOUNT') ? ['$G', stream] : [stream, pick(['packer', 'ORDERS', 'OWN', '*'])];
+                const subject = `$JS.API.${pattern.replace(/[*>]/g, () => names.shift() ?? 'x')}`;
+                if (pattern !== 'STREAM.NAMES' && !subject.includes('>.'))
+                    p.refused(subject, bodyFor(stream, p.inbox));
+            }
+        }
+        for (const subject of ['hr', '$KV.hr.a', '$O.hr.M.a', '$JS.ACK.HR.packer.1.1.1.1.0', '$JS.ACK.HR.packer.ORDERS.packer.1.1.1',
+            '$JS.ACK._.hash.HR.packer.1.1.1.1.0', '$JS.FC.HR.packer.x', '$SYS.REQ.ACCOUNT.PING.CONNZ', '$SRV.INFO', '_INBOX_admin.x'])
+            p.refused(subject, '+TERM');
+        if (name === 'use_consumer') {
+            for (const pattern of patterns.filter((one) => /^CONSUMER.*\*\.[*>]$/.test(one)))
+                p.refused(`$JS.API.${pattern.replace(/\*\.[*>]/, 'ORDERS.other')}`, bodyFor('ORDERS', p.inbox));
+            p.refused('$JS.ACK.ORDERS.other.1.1.1.1.0', '+TERM');
+        }
+        const hidden = ['>', '*', 'hr', '$KV.>', '_INBOX.>', '_INBOX_admin.>', '$JS.EVENT.>', '$JS.API.>'];
+        hidden.forEach((subject) => p.nc.subscribe(subject, { callback: (error, m) => error || p.got.push(m.subject) }));
+        await p.finish(hidden.length);
+    }
+
+    // Requests that the user may send, but whose reply subject, header or body names the neighbour.
+    const p = await prober(peer, 'all'), spied = [];
+    admin.subscribe('hr', { callback: (_, m) => spied.push(m?.string()) });
+    await admin.flush();
+    for (const reply of ['hr', '$KV.hr.a', '$JS.API.STREAM.DELETE.HR', '$JS.ACK.HR.packer.1.1.1.1.0', '_INBOX_admin.x'])
+        ['$JS.API.DIRECT.GET.ORDERS', 'billing'].forEach((subject) => p.refused(subject, { seq: 1 }, { reply }));
+    for (const [own, [other, subject]] of ['OWN', 'KV_own', 'OBJ_own'].flatMap((a) => Object.entries(NEIGHBOURS).map((b) => [a, b]))) {
+        const subjects = [own === 'OWN' ? 'own.a' : own === 'KV_own' ? '$KV.own.>' : '$O.own.>'];
+        for (const config of [{ subjects: [subject] }, { subjects: ['>'] }, { mirror: { name: other } }, { subjects, sources: [{ name: other }] },
+            { subjects, republish: { src: '>', dest: subject } }, { subjects, sources: [{ name: other, external: { api: '$JS.API' } }] }])
+            p.refused(`$JS.API.STREAM.${pick(['CREATE', 'UPDATE'])}.${own}`, { name: own, ...config });
+        p.refused(`$JS.API.STREAM.SNAPSHOT.${own}`, { deliver_subject: subject });
+        p.refused('$JS.API.CONSUMER.CREATE.KV_prices', { stream_name: 'KV_prices', config: { deliver_subject: subject } });
+    }
+    for (const header of ['Nats-Schedule-Target', 'Nats-Trace-Dest']) {
+        const headers = nats.headers();
+        headers.set(header, 'hr');
+        p.refused('$KV.prices.a', 'x', { headers });
+    }
+    await p.finish();
+    assert.ok(p.errors.some((error) => error.includes('"billing" (reply "hr")')), p.errors.join('\n'));
+
+    // The body cannot name another stream than the subject.
+    const all = await connect(peer, 'all');
+    for (const [call, body] of [['STREAM.UPDATE.OWN', { name: 'HR', subjects: ['own.a'] }], ['STREAM.CREATE.OWN', { name: 'KV_hr', subjects: ['$KV.hr.>'] }],
+        ['CONSUMER.CREATE.ORDERS', { stream_name: 'HR', config: {} }], ['CONSUMER.CREATE.KV_prices.x', { stream_name: 'KV_hr', config: {} }]])
+        assert.ok((await all.request(`$JS.API.${call}`, JSON.stringify(body), PATIENT)).json().error, call);
+    await all.close();
+    assert.deepEqual(await snapshot(jsm), before);
+    assert.deepEqual(spied, []);
+    return close();
+}
+
+// ---- tests ----
+
+const tests = {
+    'each grant does its job on one server': () => doJobs(1),
+    'each grant does its job on three servers': () => doJobs(3),
+    'no request reaches a neighbour': neighbours,
+
+    async 'a deny list wins, and a reader neither drains, mirrors nor rolls up'() {
+        const { peers: [peer], close } = await start(1);
+        const [denied, copier] = [await prober(peer, 'denied'), await prober(peer, 'copier')];
+        await (await new Kvm(copier.nc).open('prices')).purge('mine');
+        copier.got.length = 0; // The reply to that purge is no leak.
+        denied.refused('$KV.prices.fixed', 'x');
+        copier.refused('$JS.API.STREAM.CREATE.COPY', { name: 'COPY', sources: [{ name: 'ORDERS' }] });
+        copier.refused('$JS.API.STREAM.CREATE.COPY', { name: 'COPY', mirror: { name: 'KV_prices' } });
+        const headers = nats.headers();
+        headers.set('Nats-Rollup', 'all');
+        copier.refused('$KV.prices.mine', 'x', { headers });
+        await Promise.all([denied.finish(), copier.finish()]);
+        const all = await connect(peer, 'all');
+        await (await jetstreamManager(all, { ...PATIENT })).streams.add({ name: 'OWN', sources: [{ name: 'ORDERS' }] });
+        await all.close();
+        return close();
+    },
+
+    async 'default permissions take grants, and the printed lists are the same'() {
+        const flags = Object.entries(GRANTS).flatMap(([key, name]) => [`--${key.replace('_', '-')}`, name]);
+        const printed = await succeeds(['server', 'permissions', ...flags]);
+        const peer = await Peer.start(`authorization { default_permissions { ${Object.entries(GRANTS).map(line)} }
+            users: [{ user: a, password: p }, { user: b, password: p, ${printed} }] }`);
+        await peer.logs(/can read the replies to other users/);
+        const lists = [];
+        for (const name of ['a', 'b']) {
+            const nc = await peer.connect({ user: name, pass: 'p' });
+            lists.push((await nc.request('$SYS.REQ.USER.INFO', '', PATIENT)).json().data.permissions);
+            await nc.close();
+            assert.equal(await succeeds(['server', 'permissions', '-c', peer.config, name]), printed);
+        }
+        assert.deepEqual(lists[0], lists[1]);
+        assert.ok(lists[0].subscribe.allow.includes('_INBOX.>') && lists[0].responses.max === 1);
+        return peer;
+    },
+
+    async 'a wrong grant is an error, and a variable of its name is none'() {
+        const check = (config) => {
+            writeFileSync(join(directory, 'check.conf'), config);
+            return midge(['-t', '-c', 'check.conf']);
+        };
+        const ofUser = (permissions) => `authorization { users: [{ user: a, password: p, permissions { ${permissions} } }] }`;
+        for (const wrong of ['read_stream: "a.b"', 'read_stream: ">"', 'read_stream: "T_*"', 'read_bucket: "*"', 'read_bucket: []', 'read_bucket: ""',
+            'read_bucket: 7', 'use_consumer: ORDERS', 'use_consumer: "a.b.c"', 'call_service: "$JS.API"', 'offer_service: "a.*"', 'inbox: replies',
+            'read_stream: a, read_stream: b', 'read_stream: "a b"']) {
+            const { code, out, err } = await check(ofUser(wrong));
+            assert.ok(code !== 0 && (out + err).includes(wrong.split(':')[0]), `${wrong}: ${out}${err}`);
+        }
+        assert.notEqual((await check('cluster { name: C, port: -1, permissions { read_stream: a } }')).code, 0);
+        assert.equal((await check(ofUser('inbox: "replies.>", subscribe: $inbox'))).code, 0);
+        assert.doesNotMatch(await succeeds(['server', 'permissions', '-c', 'check.conf', 'a']), /publish/);
+    },
+
+    async 'midge creds user takes grants'() {
+        const creds = (...args) => succeeds(['creds', '-d', 'operator', ...args]);
+        await creds('operator', 'Acme');
+        await creds('account', 'shop', '--disk', '1G');
+        await creds('user', 'shop', 'ada', '--manage-bucket', 'own,more', '--offer-service', 'billing', '--inbox', '_INBOX_ada');
+        const peer = await Peer.start(`jetstream {}\n${await creds('config')}`);
+        const login = ['-s', `127.0.0.1:${peer.port}`, '--creds', 'operator/shop/ada.creds', '--timeout', '30s'];
+        await succeeds(['kv', 'add', 'more', ...login]);
+        await succeeds(['kv', 'put', 'more', 'a', 'one', ...login]);
+        assert.match((await midge(['kv', 'add', 'hr', ...login])).err, /Permissions Violation/);
+        assert.match((await midge(['stream', 'add', 'KV_own', '--subjects', 'hr', ...login])).err, /stream subject "hr"/);
+        const nc = await peer.connect({ authenticator: nats.credsAuthenticator(readFileSync(join(directory, 'operator/shop/ada.creds'))) });
+        await assert.rejects(within(next(nc.subscribe('_INBOX.>')), 'the refusal'), /Permissions Violation/);
+        await nc.close();
+        return peer;
+    },
+};
+
+const REFUSALS = [VIOLATION, /Too many errors, some are not logged/];
+expectWarnings({
+    '*': [PLAINTEXT],
+    'no request reaches a neighbour': REFUSALS,
+    'a deny list wins, and a reader neither drains, mirrors nor rolls up': REFUSALS,
+    'default permissions take grants, and the printed lists are the same': [/can read the replies to other users/],
+    'midge creds user takes grants': REFUSALS,
+});
+
+await runAll(Object.fromEntries(Object.entries(tests).filter(([name]) => name.includes(process.argv[2] ?? ''))), 300000);
