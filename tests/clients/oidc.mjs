@@ -357,6 +357,15 @@ const tests = {
         return peer;
     },
 
+    async 'the log does not show the token in a leaf node\'s URL'() {
+        const hub = await Peer.start(`leafnodes { listen: "127.0.0.1:-1" }\n${oidc()}`), text = token();
+        const leaf = await Peer.start(`leafnodes { remotes: [{ url: "nats://${text}@${await hub.addressOf('leafnode connections')}" }] }`);
+        await hub.logs(/authentication error - Token "\[REDACTED\]"/);
+        await leaf.close();
+        assert.ok(!hub.output.includes(text.slice(0, 40)), hub.output);
+        return hub;
+    },
+
     async 'token_file goes only to the configured origin'() {
         const seen = [];
         const far = await Site.start((request, response) => (seen.push(request.headers.authorization), response.writeHead(401).end()));
@@ -777,6 +786,7 @@ expectWarnings({
     'an expired token is retried, named and counted, and overrides no password': [/OIDC token refused/, LOGIN_REFUSED, /Too many errors/],
     'saved keys serve after a restart while the same source fails, for a day': [/OIDC token (refused|cannot be checked now)/, LOGIN_REFUSED,
         /^Problem oidc_issuer_failing:/, /The saved keys .* are a day old/, /Too many errors/],
+    'the log does not show the token in a leaf node\'s URL': [LOGIN_REFUSED, /Authorization Violation/],
     'bad tokens are refused': [/OIDC token refused/, LOGIN_REFUSED],
     'a token may have 32 KiB, and only CONNECT gets the longer line': [/OIDC token refused/, LOGIN_REFUSED,
         /maximum control line exceeded/],
