@@ -119,9 +119,12 @@ function usageTiles({ infos, total }, account, letters) {
     const stored = (/** @type {string} */ kind) =>
         sum(({ config, state }) => (config.storage === kind ? state.bytes : 0));
     const limits = account?.limits ?? {};
+    // MQTT's own streams are not listed, but count against a limit.
+    const hidden = infos.filter(({ config }) => config.name.startsWith('$MQTT_') && !(limits.max_streams > 0));
+    const hiddenConsumers = hidden.reduce((all, { state }) => all + state.consumer_count, 0);
     return tiles([
-        ['Streams and buckets', usage(total, limits.max_streams, exact)],
-        ['Consumers', exact(account?.consumers ?? sum(({ state }) => state.consumer_count))],
+        ['Streams and buckets', usage(total - hidden.length, limits.max_streams, exact)],
+        ['Consumers', exact(sum(({ state }) => state.consumer_count) - hiddenConsumers)],
         ['Messages', count(sum(({ state }) => state.messages))],
         ['File storage', usage(account?.storage ?? stored('file'), limits.max_storage, size)],
         ['Memory storage', usage(account?.memory ?? stored('memory'), limits.max_memory, size)],
