@@ -32,15 +32,32 @@ static void members_that_stop_together_upload_the_rest(void)
     open_with(3, TIER,
               "\"num_replicas\":3,\"metadata\":{\"midge.tier.local_bytes\":\"1000000000\",\"midge.tier."
               "upload_interval\":\"1h\"}");
+    NEED(rig_lead(r, 0) && rig_lead_meta(r, 0)); /* The others have nothing to hand over. */
     NEED(rig_publish(r, 0, 1, 5, 1, 100));
     rig_run(r, 15 * RIG_SECOND);
     NEED(sim_bucket_count(bucket, ".seg") == 0);
+    char before[BUCKET_KEY_MAX];
+    NEED(sim_bucket_newest_checkpoint(bucket) != NULL);
+    memcpy(before, sim_bucket_newest_checkpoint(bucket)->key, sizeof before);
     bucket->faults.delay = 200 * RIG_MS;
     for (unsigned i = 0; i < 3; i++)
         server_end(sim_server_core(r->servers[i]));
-    rig_run(r, 10 * RIG_SECOND);
+    unsigned running = 7; /* a bit for each server, which falls silent as soon as it is done */
+    for (unsigned step = 0; running != 0 && step < 3000; step++) {
+        rig_run(r, 5 * RIG_MS);
+        for (unsigned i = 0; i < 3; i++) {
+            if ((running >> i & 1) != 0 && r->servers[i]->done) {
+                rig_isolate(r, i, true);
+                running &= ~(1u << i);
+            }
+        }
+    }
+    NEED(running == 0);
+    CU_ASSERT_STRING_NOT_EQUAL(sim_bucket_newest_checkpoint(bucket)->key, before);
     for (unsigned i = 0; i < 3; i++)
         sim_server_end(r->servers[i], SIM_END_STOP);
+    for (unsigned i = 0; i < 3; i++)
+        rig_isolate(r, i, false);
     NEED(sim_bucket_count(bucket, ".seg") == 1);
     for (unsigned i = 0; i < 3; i++)
         rig_start(r, i);
