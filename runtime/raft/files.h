@@ -41,6 +41,8 @@ struct raft_files {
     bool journaled; /* raft_files_create or raft_files_prepare_journal has succeeded */
     bool
         is_read_early; /* a start reads the peers before it replays the journal, so they are synced at once */
+    bool ends_with_journal; /* a replay drops unsynced entries, because receipts commit none in the meta group
+                             */
     struct storage_edits edits; /* for the next sync */
     atomic_bool names_lag;      /* only the journal may have the names of the directories */
     struct raft_promise told; /* the latest that raft_files_put_told has seen, if told_generation is not 0 */

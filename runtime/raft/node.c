@@ -798,6 +798,7 @@ static int open_files(struct raft_files *f, const struct raft_node_config *c, bo
         !storage_suspect(port, c->dir, &block))
         return raft_files_create(f, c->disk, c->dir, c->group);
     int rc = raft_files_open(f, c->disk, c->dir, c->group, fresh);
+    f->ends_with_journal = !c->raft.managed;
     if (rc == 0)
         rc = raft_replay(f, port);
     return rc == 0 && (c->was_open || has_edits) ? raft_settle_journal(f, port) : rc;

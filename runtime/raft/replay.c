@@ -122,7 +122,7 @@ int raft_replay(struct raft_files *files, struct storage_port *port)
     int trouble = renew_suspects(files, port);
     if (trouble != 0 || !storage_has_claims(port, files->dir))
         return trouble;
-    int rc = storage_claims(port, files->dir, find_open_end, &r);
+    int rc = files->ends_with_journal ? 0 : storage_claims(port, files->dir, find_open_end, &r);
     if (rc == 0)
         rc = storage_claims(port, files->dir, put_entry, &r);
     if (rc == 0)
