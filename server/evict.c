@@ -1,5 +1,6 @@
 #include "server/evict.h"
 
+#include "base/array.h"
 #include "client/client.h"
 #include "fabric/leaf/leaf_nodes.h"
 #include <pthread.h>
@@ -107,14 +108,8 @@ static bool take_number(struct client *c, void *ctx)
     uint64_t number = client_number_in(c, n->account);
     if (number == 0)
         return true;
-    if (n->count == n->room) {
-        size_t room = 2 * n->room + 64;
-        uint64_t *more = realloc(n->numbers, room * sizeof *more);
-        if (more == NULL)
-            return false;
-        n->numbers = more;
-        n->room = room;
-    }
+    if (!ARRAY_RESERVE(n->numbers, n->room, n->count + 1, 64))
+        return false;
     n->numbers[n->count++] = number;
     return true;
 }

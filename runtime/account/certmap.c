@@ -2,6 +2,7 @@
 #include "account/certmap.h"
 
 #include "account/dn.h"
+#include "base/array.h"
 #include <openssl/err.h>
 #include <openssl/x509.h>
 #include <openssl/x509v3.h>
@@ -41,14 +42,8 @@ struct cert_identity {
 
 static bool add(struct cert_identity *id, enum cert_candidate_kind kind, slice text)
 {
-    if (id->count == id->cap) {
-        size_t cap = id->cap == 0 ? 8 : id->cap * 2;
-        struct cert_candidate *p = realloc(id->items, cap * sizeof(*p));
-        if (p == NULL)
-            return false;
-        id->items = p;
-        id->cap = cap;
-    }
+    if (!ARRAY_RESERVE(id->items, id->cap, id->count + 1, 8))
+        return false;
     id->items[id->count++] = (struct cert_candidate){kind, text};
     return true;
 }

@@ -2,22 +2,13 @@
 #include "account/mapping.h"
 #include "delivery/delivery.h"
 
+#include "base/array.h"
+
 #include <stdlib.h>
 
 bool delivery_text_grow(struct codec_out *out, size_t need)
 {
-    size_t cap = out->cap == 0 ? 256 : out->cap;
-    while (cap < need) {
-        if (cap > SIZE_MAX / 2)
-            return false;
-        cap *= 2;
-    }
-    uint8_t *grown = realloc(out->ptr, cap);
-    if (grown == NULL)
-        return false;
-    out->ptr = grown;
-    out->cap = cap;
-    return true;
+    return array_grow_out(out, need);
 }
 
 slice delivery_mapped(struct delivery *d, const struct share *share, slice subject, unsigned depth)

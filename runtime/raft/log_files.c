@@ -6,6 +6,7 @@
  * holds the same indexes. */
 #include "raft/log_files_private.h"
 
+#include "base/array.h"
 #include "base/sync_exemption.h"
 #include "base/container_of.h"
 #include "store/files.h"
@@ -55,14 +56,8 @@ void log_close_files(struct file_log *l)
 
 int log_push_block(struct file_log *l, struct block b)
 {
-    if (l->block_count == l->block_cap) {
-        size_t cap = l->block_cap == 0 ? 4 : 2 * l->block_cap;
-        struct block *grown = realloc(l->blocks, cap * sizeof *grown);
-        if (grown == NULL)
-            return -ENOMEM;
-        l->blocks = grown;
-        l->block_cap = cap;
-    }
+    if (!ARRAY_RESERVE(l->blocks, l->block_cap, l->block_count + 1, 4))
+        return -ENOMEM;
     /* There is room now: NOLINTNEXTLINE(clang-analyzer-core.NullDereference) */
     l->blocks[l->block_count++] = b;
     return 0;

@@ -1,5 +1,7 @@
 #include "raft/log_map.h"
 
+#include "base/array.h"
+
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -36,15 +38,7 @@ bool raft_map_reserve(struct raft_map *m, size_t n)
 {
     if (!grow_sizes(m, raft_map_count(m) + n))
         return false;
-    if (m->run_cap - m->run_count >= n)
-        return true;
-    size_t cap = 2 * m->run_cap + n;
-    struct raft_run *grown = realloc(m->runs, cap * sizeof *grown);
-    if (grown == NULL)
-        return false;
-    m->runs = grown;
-    m->run_cap = cap;
-    return true;
+    return ARRAY_RESERVE(m->runs, m->run_cap, m->run_count + n, 1);
 }
 
 void raft_map_push(struct raft_map *m, uint64_t term, uint32_t size)

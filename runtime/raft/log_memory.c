@@ -1,6 +1,8 @@
 /* The log of a memory group. */
 #include "raft/log.h"
 
+#include "base/array.h"
+
 #include <errno.h>
 #include <stdlib.h>
 
@@ -23,14 +25,8 @@ static void drop(struct memory_log *l, size_t from, size_t n)
 static int memory_append(struct raft_log *base, slice body, int64_t wall_ns)
 {
     struct memory_log *l = (struct memory_log *)base;
-    if (l->count == l->cap) {
-        size_t cap = l->cap == 0 ? 16 : 2 * l->cap;
-        slice *grown = realloc(l->bodies, cap * sizeof *grown);
-        if (grown == NULL)
-            return -ENOMEM;
-        l->bodies = grown;
-        l->cap = cap;
-    }
+    if (!ARRAY_RESERVE(l->bodies, l->cap, l->count + 1, 16))
+        return -ENOMEM;
     uint8_t *copy = malloc(body.len + sizeof wall_ns);
     if (copy == NULL)
         return -ENOMEM;

@@ -1,5 +1,7 @@
 #include "raft/members.h"
 
+#include "base/array.h"
+
 #include <assert.h>
 #include <stdlib.h>
 
@@ -14,22 +16,9 @@ void raft_members_free(struct raft_members *m)
 
 bool raft_members_reserve(struct raft_members *m, size_t n)
 {
-    if (m->count == m->cap) {
-        size_t cap = m->cap == 0 ? 4 : 2 * m->cap;
-        struct raft_membership *grown = realloc(m->list, cap * sizeof *grown);
-        if (grown == NULL)
-            return false;
-        m->list = grown;
-        m->cap = cap;
-    }
-    if (m->spare_cap < n) {
-        raft_id *grown = realloc(m->spare, n * sizeof *grown);
-        if (grown == NULL)
-            return false;
-        m->spare = grown;
-        m->spare_cap = n;
-    }
-    return true;
+    if (!ARRAY_RESERVE(m->list, m->cap, m->count + 1, 4))
+        return false;
+    return ARRAY_RESERVE(m->spare, m->spare_cap, n, 1);
 }
 
 const struct raft_membership *raft_members_at(const struct raft_members *m, uint64_t index)

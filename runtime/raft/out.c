@@ -5,6 +5,8 @@
  * events, no promise overtakes what it rests on. */
 #include "raft/raft_private.h"
 
+#include "base/array.h"
+
 enum {
     EFFECTS_FIXED = 64, /* more than any single event causes apart from what is counted below */
     HELD_PER_STEP = 16,
@@ -13,15 +15,7 @@ enum {
 
 static bool reserve_effects(struct raft *r, size_t need)
 {
-    if (need <= r->effect_cap)
-        return true;
-    size_t cap = need > 2 * r->effect_cap ? need : 2 * r->effect_cap;
-    struct raft_effect *grown = realloc(r->effects, cap * sizeof *grown);
-    if (grown == NULL)
-        return false;
-    r->effects = grown;
-    r->effect_cap = cap;
-    return true;
+    return ARRAY_RESERVE(r->effects, r->effect_cap, need, 1);
 }
 
 static bool reserve_held(struct raft *r)
@@ -43,14 +37,7 @@ static bool reserve_held(struct raft *r)
 
 static bool reserve_ids(struct raft *r, size_t n)
 {
-    if (n <= r->ids_cap)
-        return true;
-    raft_id *grown = realloc(r->ids, n * sizeof *grown);
-    if (grown == NULL)
-        return false;
-    r->ids = grown;
-    r->ids_cap = n;
-    return true;
+    return ARRAY_RESERVE(r->ids, r->ids_cap, n, 1);
 }
 
 static bool reserve_own(struct raft *r, size_t bytes)
@@ -74,14 +61,7 @@ static bool reserve_own(struct raft *r, size_t bytes)
 static bool reserve_peers(struct raft *r, size_t ids)
 {
     size_t need = r->peer_count + ids + 2;
-    if (need <= r->peer_cap)
-        return true;
-    struct raft_peer *grown = realloc(r->peers, need * sizeof *grown);
-    if (grown == NULL)
-        return false;
-    r->peers = grown;
-    r->peer_cap = need;
-    return true;
+    return ARRAY_RESERVE(r->peers, r->peer_cap, need, 1);
 }
 
 /* The largest membership that an event can bring. */

@@ -5,16 +5,11 @@
  * log is in doubt nobody is taken off the roster, and "all have voted" means all who are on it, too. */
 #include "raft/raft_private.h"
 
+#include "base/array.h"
+
 bool raft_roster_reserve(struct raft *r, size_t count)
 {
-    if (count <= r->roster.cap)
-        return true;
-    raft_id *grown = realloc(r->roster.ids, count * sizeof *grown);
-    if (grown == NULL)
-        return false;
-    r->roster.ids = grown;
-    r->roster.cap = count;
-    return true;
+    return ARRAY_RESERVE(r->roster.ids, r->roster.cap, count, 1);
 }
 
 void raft_roster_set(struct raft *r, const struct raft_peers *peers)

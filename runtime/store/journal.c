@@ -1,5 +1,6 @@
 #include "store/journal.h"
 
+#include "base/array.h"
 #include "store/appender.h"
 #include "store/files.h"
 #include "store/format/hash.h"
@@ -151,14 +152,8 @@ static void drop_claims(struct journal *j, slice path, uint32_t block)
 
 static int add_claim(struct journal *j, size_t leftover, const struct journal_entry *e)
 {
-    if (j->claim_count == j->claim_cap) {
-        size_t cap = j->claim_cap == 0 ? 256 : j->claim_cap * 2;
-        struct claim *grown = realloc(j->claims, cap * sizeof *grown);
-        if (grown == NULL)
-            return -ENOMEM;
-        j->claims = grown;
-        j->claim_cap = cap;
-    }
+    if (!ARRAY_RESERVE(j->claims, j->claim_cap, j->claim_count + 1, 256))
+        return -ENOMEM;
     struct bucket *b = bucket_of(j, e->path);
     j->claims[j->claim_count++] = (struct claim){.entry = *e, .leftover = leftover};
     if (b->first == 0)
@@ -219,14 +214,8 @@ static size_t next_entry(struct leftover *l, slice s, const struct hash_key *key
 
 int journal_append_edit(struct journal *j, const struct journal_entry *e)
 {
-    if (j->edit_count == j->edit_cap) {
-        size_t cap = j->edit_cap == 0 ? 256 : j->edit_cap * 2;
-        struct journal_entry *grown = realloc(j->edits, cap * sizeof *grown);
-        if (grown == NULL)
-            return -ENOMEM;
-        j->edits = grown;
-        j->edit_cap = cap;
-    }
+    if (!ARRAY_RESERVE(j->edits, j->edit_cap, j->edit_count + 1, 256))
+        return -ENOMEM;
     j->edits[j->edit_count++] = *e;
     return 0;
 }

@@ -2,6 +2,8 @@
 #include "store/storage_private.h"
 #include "base/descriptors.h"
 
+#include "base/array.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -490,14 +492,8 @@ int storage_list_file(struct storage *st, struct storage_file *f)
     struct dirty_list *l = present_list(st);
     if (l == NULL || f->listed == l->generation)
         return 0;
-    if (l->count == l->cap) {
-        size_t cap = l->cap == 0 ? 64 : l->cap * 2;
-        struct storage_file **grown = realloc(l->files, cap * sizeof(struct storage_file *));
-        if (grown == NULL)
-            return -ENOMEM;
-        l->files = grown;
-        l->cap = cap;
-    }
+    if (!ARRAY_RESERVE(l->files, l->cap, l->count + 1, 64))
+        return -ENOMEM;
     pthread_mutex_lock(&st->lock);
     f->refs++;
     pthread_mutex_unlock(&st->lock);

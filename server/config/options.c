@@ -6,6 +6,8 @@
 #include "server/config/options_gateway_private.h"
 #include "server/config/options_read_private.h"
 #include "server/config/options_report.h"
+
+#include "base/array.h"
 #include <midge/memory.h>
 #include <limits.h>
 #include <openssl/evp.h>
@@ -14,25 +16,12 @@
 /* ---- the digest -------------------------------------------------------------------------------------------
  */
 
-static bool grow(struct codec_out *out, size_t need)
-{
-    size_t cap = out->cap == 0 ? 4096 : out->cap;
-    while (cap < need)
-        cap *= 2;
-    void *p = realloc(out->ptr, cap);
-    if (p == NULL)
-        return false;
-    out->ptr = p;
-    out->cap = cap;
-    return true;
-}
-
 slice opt_digest(const struct cfg_value *root, struct arena *arena)
 {
     static const char hex[] = "0123456789abcdef";
     unsigned char hash[EVP_MAX_MD_SIZE];
     unsigned len = 0;
-    struct codec_out out = {.grow = grow};
+    struct codec_out out = {.grow = array_grow_out};
     bool ok = cfg_write_json(root, &out);
     codec_out_byte(&out, '\n');
     ok = ok && codec_out_ok(&out) && EVP_Digest(out.ptr, out.len, hash, &len, EVP_sha256(), NULL) == 1;

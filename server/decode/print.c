@@ -3,6 +3,8 @@
 #include "base/time_text.h"
 #include "codec/utf8.h"
 #include "server/decode/pack.h"
+
+#include "base/array.h"
 #include <midge/base64.h>
 #include <midge/json.h>
 #include <stdlib.h>
@@ -28,24 +30,11 @@ bool protocol_read(const char *name, enum codec_protocol *protocol)
     return *protocol != CODEC_RAFT; /* which has no stream of its own */
 }
 
-static bool grow(struct codec_out *out, size_t need)
-{
-    size_t cap = out->cap == 0 ? 4096 : out->cap;
-    while (cap < need)
-        cap *= 2;
-    uint8_t *ptr = realloc(out->ptr, cap);
-    if (ptr == NULL)
-        return false;
-    out->ptr = ptr;
-    out->cap = cap;
-    return true;
-}
-
 void printer_init(struct printer *p, const char *program, FILE *out, enum format format, bool color)
 {
     *p = (struct printer){
         .out = out, .problems = stderr, .program = program, .format = format, .color = color};
-    p->buffer.grow = grow;
+    p->buffer.grow = array_grow_out;
 }
 
 void printer_free(struct printer *p)

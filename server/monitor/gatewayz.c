@@ -5,6 +5,8 @@
 #include "server/monitor/listeners.h"
 #include "server/monitor/remote_subs.h"
 
+#include "base/array.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -53,14 +55,8 @@ static void collect(void *ctx, const struct gateway_view *v)
     struct gatewayz *z = ctx;
     if (z->options.name.len > 0 && !slice_eq(z->options.name, v->cluster))
         return;
-    if (z->count == z->cap) {
-        size_t cap = z->cap == 0 ? 16 : 2 * z->cap;
-        struct gateway_view *views = realloc(z->views, cap * sizeof *views);
-        if (views == NULL)
-            return;
-        z->views = views;
-        z->cap = cap;
-    }
+    if (!ARRAY_RESERVE(z->views, z->cap, z->count + 1, 16))
+        return;
     z->views[z->count++] = *v;
 }
 

@@ -1,6 +1,7 @@
 #include "server/monitor/jsz.h"
 
 #include "base/arena.h"
+#include "base/array.h"
 #include "base/container_of.h"
 #include "jetstream/raft_groups/manager.h"
 #include "base/size.h"
@@ -169,14 +170,8 @@ static void add_account(void *ctx, const struct js_account_view *a)
 {
     struct jsz *z = ctx;
     add_stats(&z->stats, a);
-    if (z->account_count == z->account_room) {
-        size_t room = z->account_room == 0 ? 64 : 2 * z->account_room;
-        struct js_account_view *grown = realloc(z->accounts, room * sizeof *grown);
-        if (grown == NULL)
-            return; /* then it is not shown */
-        z->accounts = grown;
-        z->account_room = room;
-    }
+    if (!ARRAY_RESERVE(z->accounts, z->account_room, z->account_count + 1, 64))
+        return; /* then it is not shown */
     z->accounts[z->account_count] = *a;
     z->accounts[z->account_count].tag = arena_copy(z->arena, a->tag);
     z->accounts[z->account_count++].name = arena_copy(z->arena, a->name);

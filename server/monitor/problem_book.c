@@ -1,6 +1,7 @@
 #include "server/monitor/problem_book.h"
 
 #include "account/accounts.h"
+#include "base/array.h"
 #include "base/log_fields.h"
 #include "server/monitor/problem_text.h"
 #include "server/monitor/put.h"
@@ -33,14 +34,7 @@ static slice keep(uint8_t **at, slice s)
 
 static bool reserve(struct problem_list *l, size_t count)
 {
-    if (count <= l->room)
-        return true;
-    struct problem_record **grown = realloc(l->records, 2 * count * sizeof(struct problem_record *));
-    if (grown == NULL)
-        return false;
-    l->records = grown;
-    l->room = 2 * count;
-    return true;
+    return ARRAY_RESERVE(l->records, l->room, count, 1);
 }
 
 void problem_list_add(struct problem_list *l, const struct finding *f, bool of_jetstream)

@@ -389,6 +389,8 @@ void claims_start(struct claims *c)
     c->delivery = delivery_on(c->host->delivery, c->loop);
     if (accounts_trust(t) == NULL)
         return;
+    if (c->lookups.count == 0)
+        env_random(c->host->env, &c->lookups.seed, sizeof c->lookups.seed);
     if (system != NULL) {
         c->account = account_ref(system);
         env_random(c->host->env, random, sizeof random);
@@ -446,7 +448,5 @@ void claims_stop(struct claims *c)
 
 void claims_free(struct claims *c)
 {
-    if (c != NULL)
-        free(c->lookups.items);
     free(c);
 }

@@ -2,6 +2,8 @@
 #include "server/operator/claims_private.h"
 #include "server/operator/resolver_url.h"
 
+#include "net/pending.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -34,9 +36,9 @@ static void read_jwt(struct claims *c, struct account_search *q, slice text, enu
 /* ---- other servers ---- */
 
 struct claims_lookup {
+    struct pending pending; /* in claims.lookups, by the account */
     struct claims *claims;
     struct account_search *search;
-    struct net_timer timer;
     int64_t deadline;
     uint32_t silent; /* receivers of the request that have not replied */
 };
@@ -45,8 +47,7 @@ struct claims_lookup {
 static struct account_search *end_lookup(struct claims_lookup *l)
 {
     struct account_search *q = l->search;
-    names_take(&l->claims->lookups, slice_str(q->account));
-    net_disarm(l->claims->loop, &l->timer);
+    pending_end(&l->claims->lookups, &l->pending, l->claims->loop);
     free(l);
     return q;
 }
@@ -74,15 +75,15 @@ void claims_look_up(struct account_source *s, struct account_search *q)
 {
     struct claims *c = CONTAINER_OF(s, struct claims, source);
     struct claims_lookup *l = calloc(1, sizeof *l);
-    if (l == NULL || !names_put(&c->lookups, slice_str(q->account), l)) {
-        free(l);
+    if (l == NULL) {
         finish_busy(q);
         return;
     }
     int64_t wait = c->resolver.timeout_ns > 0 ? c->resolver.timeout_ns : TIMEOUT_NS;
     *l = (struct claims_lookup){.claims = c, .search = q, .deadline = c->loop->now + wait};
+    pending_begin(&c->lookups, &l->pending, slice_str(q->account));
     l->silent = claims_request_jwt(c, slice_str(q->account));
-    if (l->silent == 0 || !net_arm(c->loop, &l->timer, l->deadline, on_timeout, l))
+    if (l->silent == 0 || !pending_arm(&l->pending, c->loop, l->deadline, on_timeout))
         account_search_finish(end_lookup(l));
 }
 
@@ -91,7 +92,7 @@ static void on_empty_reply(struct claims_lookup *l)
     struct net_loop *loop = l->claims->loop;
     if (l->silent == 0 || --l->silent > 0 || loop->now + STRAGGLERS_NS >= l->deadline)
         return;
-    if (!net_arm(loop, &l->timer, loop->now + STRAGGLERS_NS, on_timeout, l))
+    if (!pending_arm(&l->pending, loop, loop->now + STRAGGLERS_NS, on_timeout))
         account_search_finish(end_lookup(l));
 }
 
@@ -100,7 +101,7 @@ static void on_empty_reply(struct claims_lookup *l)
 void claims_on_reply(struct claims *c, const struct internal_msg *reply)
 {
     slice id = slice_from(reply->subject, strlen(c->inbox));
-    struct claims_lookup *l = names_get(&c->lookups, id);
+    struct claims_lookup *l = pending_find(&c->lookups, id);
     if (l != NULL && reply->data.len == 0)
         on_empty_reply(l);
     else if (l != NULL)
@@ -197,6 +198,6 @@ void claims_drop_lookups(struct claims *c)
         c->unfetched = q->next;
         finish_busy(q);
     }
-    for (size_t i = c->lookups.count; i-- > 0;)
-        finish_busy(end_lookup(c->lookups.items[i].value));
+    for (struct claims_lookup *l; (l = pending_any(&c->lookups)) != NULL;)
+        finish_busy(end_lookup(l));
 }

@@ -8,6 +8,7 @@
 #define SERVER_CLAIMS_PRIVATE_H
 
 #include "base/names.h"
+#include "base/table.h"
 #include "server/operator/account_searches_private.h"
 #include "server/operator/claims.h"
 #include "server/operator/jwt_account_set_private.h"
@@ -58,7 +59,7 @@ struct claims {
         CONTACT_WARNED
     } contact;                        /* see warn_of_isolation */
     size_t refreshed;                 /* accounts that the current round has requested */
-    struct names lookups;             /* of struct claims_lookup, by account */
+    struct table lookups;             /* of struct claims_lookup, by account */
     struct account_search *unfetched; /* those that wait for their request to an account server */
     unsigned fetching[NEEDS];         /* requests in flight */
     char inbox[CLAIMS_INBOX_MAX];     /* "$SYS._INBOX.XXXXXXXX." */

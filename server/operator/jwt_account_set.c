@@ -1,6 +1,7 @@
 #include "server/operator/jwt_account_set_private.h"
 
 #include "account/claimed.h"
+#include "base/array.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -47,14 +48,8 @@ static bool put(struct jwt_account_set *s, struct jwt *t)
         s->list[at] = jwt_ref(t);
         return true;
     }
-    if (s->count == s->room) {
-        size_t room = s->room == 0 ? 16 : s->room * 2;
-        struct jwt **list = realloc(s->list, room * sizeof *list);
-        if (list == NULL)
-            return false;
-        s->list = list;
-        s->room = room;
-    }
+    if (!ARRAY_RESERVE(s->list, s->room, s->count + 1, 16))
+        return false;
     memmove(&s->list[at + 1], &s->list[at], (s->count - at) * sizeof *s->list);
     s->list[at] = jwt_ref(t);
     s->count++;
@@ -180,14 +175,8 @@ static bool want_exporters(struct waiting *w, const struct jwt_account_set *s, c
     for (size_t i = 0; i < t->account.imports.count; i++) {
         if (jwt_account_set_find(s, im[i].account) != NULL)
             continue;
-        if (w->count == w->room) {
-            size_t room = w->room == 0 ? 64 : w->room * 2;
-            slice *list = realloc(w->list, room * sizeof *list);
-            if (list == NULL)
-                return false;
-            w->list = list;
-            w->room = room;
-        }
+        if (!ARRAY_RESERVE(w->list, w->room, w->count + 1, 64))
+            return false;
         w->list[w->count++] = im[i].account; /* in a token of the set */
     }
     return true;

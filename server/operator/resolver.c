@@ -1,6 +1,7 @@
 /* An index of what is kept, sorted by account, and for a folder the files behind it. */
 #include "server/operator/resolver.h"
 
+#include "base/array.h"
 #include "base/errtext.h"
 #include "delivery/event.h"
 #include "server/process/parallel_for.h"
@@ -63,15 +64,7 @@ static struct kept *find(const struct resolver *r, slice account)
 
 static bool reserve(struct resolver *r, size_t count)
 {
-    if (count <= r->room)
-        return true;
-    size_t room = count > r->room * 2 ? count : r->room * 2;
-    struct kept *list = realloc(r->list, room * sizeof *list);
-    if (list == NULL)
-        return false;
-    r->list = list;
-    r->room = room;
-    return true;
+    return ARRAY_RESERVE(r->list, r->room, count, 1);
 }
 
 static struct kept *add(struct resolver *r, slice account)

@@ -3,6 +3,8 @@
 #include "store/format/record.h"
 #include "store/loss.h"
 
+#include "base/array.h"
+
 #include <midge/json.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -19,14 +21,8 @@ void check_add(struct check *c, struct finding f, const char *fmt, ...)
     c->damages += f.kind == FINDING_DAMAGE;
     if (c->count == FINDINGS_MAX)
         return;
-    if (c->count == c->cap) {
-        size_t cap = c->cap == 0 ? 16 : c->cap * 2;
-        struct finding *grown = realloc(c->findings, cap * sizeof *grown);
-        if (grown == NULL)
-            return; /* it is counted all the same */
-        c->findings = grown;
-        c->cap = cap;
-    }
+    if (!ARRAY_RESERVE(c->findings, c->cap, c->count + 1, 16))
+        return; /* it is counted all the same */
     c->findings[c->count++] = f;
 }
 

@@ -6,6 +6,8 @@
 #include "store/format/side_files.h"
 #include "store/storage_job.h"
 
+#include "base/array.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -185,14 +187,8 @@ static int add_name(void *ctx, const char *name, bool is_dir)
     uint32_t n = is_dir ? 0 : block_number(name, ".blk");
     if (n == 0)
         return 0;
-    if (c->block_count == l->cap) {
-        size_t cap = l->cap == 0 ? 64 : l->cap * 2;
-        struct block_seen *grown = realloc(c->blocks, cap * sizeof *grown);
-        if (grown == NULL)
-            return -1;
-        c->blocks = grown;
-        l->cap = cap;
-    }
+    if (!ARRAY_RESERVE(c->blocks, l->cap, c->block_count + 1, 64))
+        return -1;
     c->blocks[c->block_count++] = (struct block_seen){.index = n};
     return 0;
 }

@@ -2,6 +2,8 @@
 #include "server/store/overlay.h"
 #include "store/format/bytes.h"
 
+#include "base/array.h"
+
 #include <errno.h>
 #include <stdio.h>
 
@@ -70,14 +72,8 @@ static struct entry *put(struct overlay *o, const char *path, enum entry_kind ki
 {
     struct entry *e = find(o, path);
     if (e == NULL) {
-        if (o->count == o->cap) {
-            size_t cap = o->cap == 0 ? 64 : o->cap * 2;
-            struct entry **grown = realloc(o->entries, cap * sizeof(struct entry *));
-            if (grown == NULL)
-                return NULL;
-            o->entries = grown;
-            o->cap = cap;
-        }
+        if (!ARRAY_RESERVE(o->entries, o->cap, o->count + 1, 64))
+            return NULL;
         e = calloc(1, sizeof *e);
         if (e == NULL || (e->path = strdup(path)) == NULL) {
             free(e);

@@ -1,5 +1,6 @@
 #include "server/store/tool.h"
 
+#include "base/array.h"
 #include "base/terminal_text.h"
 #include "server/decode/pack.h"
 
@@ -51,25 +52,12 @@ void tool_progress(const struct tool *t, struct progress *p, uint64_t total, boo
         p->on = isatty(STDERR_FILENO);
 }
 
-static bool grow(struct codec_out *out, size_t need)
-{
-    size_t cap = out->cap == 0 ? 65536 : out->cap;
-    while (cap < need)
-        cap *= 2;
-    uint8_t *ptr = realloc(out->ptr, cap);
-    if (ptr == NULL)
-        return false;
-    out->ptr = ptr;
-    out->cap = cap;
-    return true;
-}
-
 void tool_emit(struct tool *t, struct codec_member *members, size_t count)
 {
     struct codec_value v = {.type = CODEC_VALUE_OBJECT};
     v.object.items = members;
     v.object.count = count;
-    t->buffer.grow = grow;
+    t->buffer.grow = array_grow_out;
     t->buffer.len = 0;
     bool ok = t->format == TOOL_MSGPACK ? pack_value(&t->buffer, &v) : codec_value_write_json(&t->buffer, &v);
     if (t->format != TOOL_MSGPACK)

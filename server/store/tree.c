@@ -7,6 +7,8 @@
 #include "server/store/overlay.h"
 #include "store/consumer/state_log.h"
 
+#include "base/array.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -28,14 +30,8 @@ static int by_place(const void *a, const void *b)
 
 static bool add_stream(struct tree *t, const char *account, const char *streams, const char *name)
 {
-    if (t->count == t->cap) {
-        size_t cap = t->cap == 0 ? 16 : t->cap * 2;
-        struct tree_stream *grown = realloc(t->streams, cap * sizeof *grown);
-        if (grown == NULL)
-            return false;
-        t->streams = grown;
-        t->cap = cap;
-    }
+    if (!ARRAY_RESERVE(t->streams, t->cap, t->count + 1, 16))
+        return false;
     char dir[DISK_PATH_MAX];
     if (!files_path(dir, streams, name))
         return false;

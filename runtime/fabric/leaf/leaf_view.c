@@ -3,6 +3,7 @@
 #include "fabric/leaf/leaf_private.h"
 #include "fabric/view.h"
 
+#include "base/array.h"
 #include "client/closed.h"
 #include "delivery/client_info.h"
 #include "codec/bytes.h"
@@ -135,15 +136,7 @@ struct views {
 
 static bool make_room(struct views *v)
 {
-    if (v->count < v->room)
-        return true;
-    size_t room = v->room == 0 ? 16 : 2 * v->room;
-    struct leaf_view *list = realloc(v->list, room * sizeof *list);
-    if (list == NULL)
-        return false;
-    v->list = list;
-    v->room = room;
-    return true;
+    return ARRAY_RESERVE(v->list, v->room, v->count + 1, 16);
 }
 
 static void show(struct leaf *f, struct leaf_view *v)

@@ -1,5 +1,6 @@
 #include "jetstream/raft_groups/manager_private.h"
 
+#include "base/array.h"
 #include "base/container_of.h"
 #include "store/format/hash.h"
 
@@ -124,14 +125,8 @@ static struct known *find(struct peer_table *b, raft_id id)
 
 static struct known *add(struct peer_table *b)
 {
-    if (b->count == b->cap) {
-        size_t cap = b->cap == 0 ? 8 : 2 * b->cap;
-        struct known *grown = b->count >= PEERS_MAX ? NULL : realloc(b->list, cap * sizeof *grown);
-        if (grown == NULL)
-            return NULL;
-        b->list = grown;
-        b->cap = cap;
-    }
+    if (b->count >= PEERS_MAX || !ARRAY_RESERVE(b->list, b->cap, b->count + 1, 8))
+        return NULL;
     b->list[b->count] = (struct known){.told = NULL};
     return &b->list[b->count++];
 }

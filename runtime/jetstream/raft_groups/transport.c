@@ -4,6 +4,7 @@
 #include "jetstream/raft_groups/manager_private.h"
 
 #include "account/accounts.h"
+#include "base/array.h"
 #include "base/container_of.h"
 #include "base/memory_budget.h"
 #include "raft/shared_buffer.h"
@@ -207,15 +208,9 @@ void js_wire_join(struct js_wire *w, struct raft_group *g)
         join(g);
         return;
     }
-    if (w->offline_count == w->offline_cap) {
-        size_t cap = w->offline_cap == 0 ? 8 : 2 * w->offline_cap;
-        struct raft_group **grown = realloc(w->offline, cap * sizeof *grown);
-        if (grown == NULL) {
-            join(g); /* too early, which costs it an election at the most */
-            return;
-        }
-        w->offline = grown;
-        w->offline_cap = cap;
+    if (!ARRAY_RESERVE(w->offline, w->offline_cap, w->offline_count + 1, 8)) {
+        join(g); /* too early, which costs it an election at the most */
+        return;
     }
     w->offline[w->offline_count++] = g;
 }

@@ -1,5 +1,6 @@
 #include "mqtt/retained/retained.h"
 
+#include "base/array.h"
 #include "base/memory_budget.h"
 #include "mqtt/retained/retained_tree.h"
 #include "mqtt/retained/sync.h"
@@ -758,14 +759,9 @@ static void add_match(void *ctx, struct mqtt_node *n)
     struct mqtt_matches *out = ctx;
     if (n->message->qos == QOS_MALFORMED)
         return;
-    if (out->count == out->cap) {
-        size_t cap = out->cap == 0 ? 4 : 2 * out->cap;
-        struct mqtt_message **items = realloc(out->items, cap * sizeof(struct mqtt_message *));
-        out->failed = out->failed || items == NULL;
-        if (items == NULL)
-            return;
-        out->items = items;
-        out->cap = cap;
+    if (!ARRAY_RESERVE(out->items, out->cap, out->count + 1, 4)) {
+        out->failed = true;
+        return;
     }
     out->items[out->count++] = mqtt_message_ref(n->message);
 }

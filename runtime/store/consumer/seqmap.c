@@ -1,5 +1,7 @@
 #include "store/consumer/seqmap.h"
 
+#include "base/array.h"
+
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -99,14 +101,8 @@ const struct seqmap_entry *seqmap_leaf_entries(const struct seqmap *m, size_t in
 /* Inserts an empty leaf, which the caller fills. Returns NULL on allocation failure. */
 static struct seqmap_leaf *insert_leaf(struct seqmap *m, size_t at)
 {
-    if (m->leaf_count == m->leaf_cap) {
-        size_t cap = m->leaf_cap == 0 ? 4 : 2 * m->leaf_cap;
-        struct seqmap_leaf **leaves = realloc(m->leaves, cap * sizeof(struct seqmap_leaf *));
-        if (leaves == NULL)
-            return NULL;
-        m->leaves = leaves;
-        m->leaf_cap = cap;
-    }
+    if (!ARRAY_RESERVE(m->leaves, m->leaf_cap, m->leaf_count + 1, 4))
+        return NULL;
     struct seqmap_leaf *leaf = malloc(sizeof *leaf);
     if (leaf == NULL)
         return NULL;

@@ -1,5 +1,7 @@
 #include "store/format/seqset.h"
 
+#include "base/array.h"
+
 #include <assert.h>
 
 #define NODE_BITS   2048u
@@ -44,15 +46,7 @@ static struct seqset_node *find(const struct seqset *s, uint64_t seq)
 
 static bool has_room(struct seqset *s)
 {
-    if (s->node_count < s->node_cap)
-        return true;
-    size_t cap = s->node_cap == 0 ? 4 : s->node_cap * 2;
-    struct seqset_node **grown = realloc(s->nodes, cap * sizeof(struct seqset_node *));
-    if (grown == NULL)
-        return false;
-    s->nodes = grown;
-    s->node_cap = cap;
-    return true;
+    return ARRAY_RESERVE(s->nodes, s->node_cap, s->node_count + 1, 4);
 }
 
 /* The node that covers seq, made when missing; NULL without memory. */

@@ -1,5 +1,7 @@
 #include "store/mem/mem_pages.h"
 
+#include "base/array.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -47,13 +49,8 @@ static bool make_room(struct mem_pages *p)
         p->head = 0;
         return true;
     }
-    size_t cap = p->cap == 0 ? 8 : 2 * p->cap;
-    struct mem_page **page = realloc(p->page, cap * sizeof(struct mem_page *));
-    if (page == NULL)
-        return false;
-    p->page = page;
-    p->cap = cap;
-    return true;
+    const size_t needed = p->cap + 1;
+    return ARRAY_RESERVE(p->page, p->cap, needed, 8);
 }
 
 bool pages_reserve(struct mem_pages *p, uint64_t seq)

@@ -2,6 +2,7 @@
 #include "store/mem/mem_private.h"
 #include "store/format/stream_state.h"
 
+#include "base/array.h"
 #include "base/turn_work.h"
 
 void mem_state(struct store *s, struct store_state *st)
@@ -231,15 +232,9 @@ static bool note_last(void *ctx, slice subject, struct subject_entry *e)
     uint64_t seq = e->last <= l->max_seq ? e->last : mem_split_at(l->ms, e, l->max_seq + 1).before;
     if (seq == 0)
         return true;
-    if (l->count == l->cap) {
-        size_t cap = l->cap == 0 ? 256 : 2 * l->cap;
-        uint64_t *grown = realloc(l->seq, cap * sizeof *grown);
-        if (grown == NULL) {
-            l->failed = true;
-            return false;
-        }
-        l->seq = grown;
-        l->cap = cap;
+    if (!ARRAY_RESERVE(l->seq, l->cap, l->count + 1, 256)) {
+        l->failed = true;
+        return false;
     }
     l->seq[l->count++] = seq;
     return true;

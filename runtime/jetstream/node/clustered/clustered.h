@@ -89,7 +89,7 @@ struct js_clustered {
     struct clustered_marks *marks;
     struct clustered_stored *stored;
     struct clustered_adoption *adoption;
-    struct clustered_query *queries;
+    struct table queries; /* of struct clustered_query */
     struct clustered_deferred *deferred;
     struct converging *converging;
     struct clustered_reopen *reopens;

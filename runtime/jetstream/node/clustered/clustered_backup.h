@@ -10,6 +10,8 @@
 
 #include "jetstream/node/clustered/clustered.h"
 
+struct clustered_query;
+
 /* Passes a JS_STREAM_SNAPSHOT to js_task_start when all leaders have replied, or after four seconds. On
  * allocation failure it completes the task with an error. */
 void js_clustered_backup(struct js_clustered *, struct js_task *);

@@ -4,6 +4,7 @@
 #include "jetstream/node/clustered/clustered_api.h"
 #include "jetstream/node/clustered/clustered_meta.h"
 #include "jetstream/node/hosted/hosted_stream.h"
+#include "net/pending.h"
 
 #include <inttypes.h>
 
@@ -17,7 +18,7 @@ enum verdict { UNKNOWN, SERVE, DROP };
 
 struct late_request {
     struct held_request held; /* first */
-    struct table_item item;   /* in clustered_late.queries while its query has no reply */
+    struct pending query; /* in clustered_late.queries while it has no reply; its origin has the timeout */
     struct late_origin *origin;
     enum verdict verdict;
     int64_t asked_at; /* when the first query was sent; 0: none was */
@@ -77,7 +78,7 @@ static void ask_more(struct late_origin *o)
             continue;
         r->asked_at = c->node->api_loop->now;
         snprintf(r->token, sizeof r->token, TOKEN_PREFIX "%" PRIu64, ++c->late->serial);
-        table_put(&c->late->queries, &r->item, slice_str(r->token));
+        pending_begin(&c->late->queries, &r->query, slice_str(r->token));
         send_query(r);
     }
 }
@@ -87,7 +88,7 @@ static void ask_more(struct late_origin *o)
 static void decide(struct late_request *r, enum verdict verdict)
 {
     if (r->verdict == UNKNOWN && r->asked_at != 0)
-        table_drop(&r->origin->clustered->late->queries, &r->item);
+        pending_end(&r->origin->clustered->late->queries, &r->query, r->origin->clustered->node->api_loop);
     r->verdict = verdict;
 }
 
@@ -231,11 +232,11 @@ bool js_clustered_late_on_reply(struct js_clustered *c, const struct internal_ms
     slice token = slice_from(m->subject, sizeof "$SYS._INBOX." + strlen(c->self));
     if (!slice_starts(token, SLICE_LIT(TOKEN_PREFIX)))
         return false;
-    struct table_item *item = table_get(&c->late->queries, token);
+    struct pending *query = pending_find(&c->late->queries, token);
     bool pending = slice_eq_str(m->data, "true");
-    if (item == NULL || (!pending && !slice_eq_str(m->data, "false")))
+    if (query == NULL || (!pending && !slice_eq_str(m->data, "false")))
         return true;
-    struct late_request *r = CONTAINER_OF(item, struct late_request, item);
+    struct late_request *r = CONTAINER_OF(query, struct late_request, query);
     struct late_origin *o = r->origin;
     o->heard_at = c->node->api_loop->now;
     if (r->asked_at > o->sent_after) {

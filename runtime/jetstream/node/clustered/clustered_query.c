@@ -20,18 +20,17 @@ struct clustered_query *js_clustered_query_new(struct js_clustered *c, struct js
         js_task_end(c->node, t, JS_ERR_INSUFFICIENT_RESOURCES);
         return NULL;
     }
-    *q = (struct clustered_query){.next = c->queries, .clustered = c, .task = t};
-    c->queries = q;
+    *q = (struct clustered_query){.clustered = c, .task = t};
     js_shard_token(c->node->api_shard, q->token, TOKEN);
-    js_node_arm(c->node, &q->timer, TIMEOUT, timeout, q);
+    pending_begin(&c->queries, &q->pending, slice_make(q->token, TOKEN));
+    js_node_arm(c->node, &q->pending.timer, TIMEOUT, timeout, q);
     return q;
 }
 
 struct js_task *js_clustered_query_free(struct clustered_query *q)
 {
     struct js_task *t = q->task;
-    SLIST_UNLINK(&q->clustered->queries, q, next);
-    net_disarm(q->clustered->node->api_loop, &q->timer);
+    pending_end(&q->clustered->queries, &q->pending, q->clustered->node->api_loop);
     js_saved_free(q->consumers);
     free(q);
     return t;
@@ -100,7 +99,8 @@ static void send_info_query(void *ctx)
     const struct js_task *t = q->task;
     int64_t wait = q->waited > 0 ? q->waited : TIMEOUT / 16;
     q->waited += wait;
-    js_node_arm(q->clustered->node, &q->timer, wait, q->waited < TIMEOUT ? send_info_query : give_up, q);
+    js_node_arm(q->clustered->node, &q->pending.timer, wait, q->waited < TIMEOUT ? send_info_query : give_up,
+                q);
     js_clustered_send_query(
         q->clustered, q->token,
         &(struct asset_name){t->account, t->stream, t->kind == JS_CONSUMER_INFO ? t->consumer : SLICE_EMPTY},
@@ -119,9 +119,7 @@ void js_clustered_on_reply(struct js_clustered *c, slice subject, slice body)
 {
     JS_ASSERT_API_LOOP(c->node);
     slice id = subject.len > TOKEN ? slice_from(subject, subject.len - TOKEN) : SLICE_EMPTY;
-    struct clustered_query *a = c->queries;
-    while (a != NULL && !slice_eq(slice_make(a->token, TOKEN), id))
-        a = a->next;
+    struct clustered_query *a = pending_find(&c->queries, id);
     if (a == NULL)
         js_converge_on_reply(c, id, body);
     else if (a->task->kind == JS_STREAM_SNAPSHOT)
@@ -134,10 +132,8 @@ void js_clustered_on_reply(struct js_clustered *c, slice subject, slice body)
 void js_clustered_drop_queries(struct js_clustered *c)
 {
     JS_ASSERT_API_LOOP(c->node);
-    for (struct clustered_query *q = c->queries, *next; q != NULL; q = next) {
-        next = q->next;
+    for (struct clustered_query *q; (q = pending_any(&c->queries)) != NULL;)
         (void)js_clustered_query_free(q); /* The API frees the tasks when it ends. */
-    }
 }
 
 /* ---- the other side ---- */

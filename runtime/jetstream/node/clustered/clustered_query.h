@@ -8,13 +8,13 @@
 #define JETSTREAM_NODE_CLUSTERED_QUERY_H
 
 #include "jetstream/node/clustered/clustered.h"
+#include "net/pending.h"
 
 /* A task that waits for the replies of other servers. */
 struct clustered_query {
-    struct clustered_query *next;
+    struct pending pending; /* in js_clustered.queries, by its token */
     struct js_clustered *clustered;
     struct js_task *task;
-    struct net_timer timer;
     char token[CLUSTERED_TOKEN];
     int64_t waited;                      /* by an info query, when its timer fires */
     struct js_saved_consumer *consumers; /* of a backup */

@@ -5,6 +5,8 @@
 #include "jetstream/node/hosted/hosted_problems.h"
 #include "jetstream/source/problems.h"
 
+#include "base/array.h"
+
 /* What may wait to be stored. The origin sends at most a window of flow control for each source. */
 #define WAITING_MSGS  ((size_t)1 << 20)
 #define WAITING_BYTES ((size_t)1 << 30)
@@ -44,15 +46,7 @@ static bool send_message(void *ctx, const struct stream_message *m)
 
 static bool has_room(struct hosted_source *s)
 {
-    if (s->sub_count < s->sub_cap)
-        return true;
-    size_t cap = s->sub_cap == 0 ? 4 : 2 * s->sub_cap;
-    struct sub **subs = realloc(s->subs, cap * sizeof(struct sub *));
-    if (subs == NULL)
-        return false;
-    s->subs = subs;
-    s->sub_cap = cap;
-    return true;
+    return ARRAY_RESERVE(s->subs, s->sub_cap, s->sub_count + 1, 4);
 }
 
 static void *subscribe(void *ctx, slice subject, uint32_t tag)

@@ -7,6 +7,7 @@
  * of one block. */
 #include "store/file/change/change.h"
 
+#include "base/array.h"
 #include "store/msg_ttl.h"
 #include "store/prepend.h"
 
@@ -289,13 +290,8 @@ static enum store_rc start_of(struct block *b, struct byte_buf *content, uint64_
 /* Inserts an empty block with the number after its predecessor's at that position of the list. */
 static struct block *add_block(struct file_store *fs, size_t at, uint32_t number)
 {
-    if (fs->block_count == fs->block_cap) {
-        struct block **grown = realloc(fs->blocks, 2 * fs->block_cap * sizeof(struct block *));
-        if (grown == NULL)
-            return NULL;
-        fs->blocks = grown;
-        fs->block_cap *= 2;
-    }
+    if (!ARRAY_RESERVE(fs->blocks, fs->block_cap, fs->block_count + 1, 8))
+        return NULL;
     struct block *b = block_new(fs, number);
     if (b == NULL)
         return NULL;

@@ -7,6 +7,8 @@
  * and the new last sequence (or remembers the old one by a tombstone) and has no removal forgotten. */
 #include "store/file/change/change.h"
 
+#include "base/array.h"
+
 #include <errno.h>
 
 /* What is cut off: tombstones to keep as pairs of u64 sequence and u64 time. Those for sequences beyond the
@@ -215,14 +217,8 @@ static enum store_rc note_live(const struct file_store *fs, uint64_t last, struc
 {
     struct live_run r;
     for (uint64_t from = 0; next_live_run(fs, from, &r) && r.first <= last; from = r.last + 1) {
-        if (l->count == l->cap) {
-            size_t cap = l->cap == 0 ? 64 : 2 * l->cap;
-            struct live_run *grown = realloc(l->run, cap * sizeof *grown);
-            if (grown == NULL)
-                return STORE_NO_MEMORY;
-            l->run = grown;
-            l->cap = cap;
-        }
+        if (!ARRAY_RESERVE(l->run, l->cap, l->count + 1, 64))
+            return STORE_NO_MEMORY;
         l->run[l->count++] = r;
     }
     return STORE_OK;

@@ -1,19 +1,14 @@
 /* Creates and frees the descriptions of blocks. */
 #include "store/file/load/load.h"
 
+#include "base/array.h"
+
 #include <assert.h>
 
 static bool reserve_cut(struct file_store *fs)
 {
     size_t needed = fs->cut_count + fs->blocks_allocated + 2; /* with the new block and the placeholder */
-    if (needed <= fs->cut_cap)
-        return true;
-    struct cut_file *grown = realloc(fs->cuts, 2 * needed * sizeof *grown);
-    if (grown == NULL)
-        return false;
-    fs->cuts = grown;
-    fs->cut_cap = 2 * needed;
-    return true;
+    return ARRAY_RESERVE(fs->cuts, fs->cut_cap, needed, 1);
 }
 
 static struct block *init_block(struct block *b, struct file_store *fs, uint32_t index)

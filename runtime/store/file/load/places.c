@@ -1,6 +1,7 @@
 /* Where reading a block can begin, and what else one look at all its records tells. */
 #include "store/file/load/load.h"
 
+#include "base/array.h"
 #include "base/turn_work.h"
 
 #define WINDOW_RECORDS 32u
@@ -29,14 +30,8 @@ void places_take_pieces(struct block *b, struct envelope_piece *piece, size_t co
 
 bool places_add(struct places *p, uint64_t seq, uint64_t at)
 {
-    if (p->count == p->cap) {
-        size_t cap = p->cap == 0 ? 8 : 2 * p->cap;
-        struct place *grown = realloc(p->place, cap * sizeof *grown);
-        if (grown == NULL)
-            return false;
-        p->place = grown;
-        p->cap = cap;
-    }
+    if (!ARRAY_RESERVE(p->place, p->cap, p->count + 1, 8))
+        return false;
     if (p->count == 0)
         p->first = seq;
     if (seq - p->first > UINT32_MAX)

@@ -1,6 +1,7 @@
 /* Subjects, and where their first and last messages are. */
 #include "store/file/query/query.h"
 
+#include "base/array.h"
 #include "base/turn_work.h"
 
 /* ---- exact ends ---- */
@@ -264,15 +265,9 @@ static bool push_last(struct last_list *l, uint64_t seq)
         l->rc = STORE_TOO_MANY;
         return false;
     }
-    if (l->count == l->cap) {
-        size_t cap = l->cap == 0 ? 256 : l->cap * 2;
-        uint64_t *grown = realloc(l->seqs, cap * sizeof *grown);
-        if (grown == NULL) {
-            l->rc = STORE_NO_MEMORY;
-            return false;
-        }
-        l->seqs = grown;
-        l->cap = cap;
+    if (!ARRAY_RESERVE(l->seqs, l->cap, l->count + 1, 256)) {
+        l->rc = STORE_NO_MEMORY;
+        return false;
     }
     l->seqs[l->count++] = seq;
     return true;

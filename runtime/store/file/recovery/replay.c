@@ -7,6 +7,7 @@
  * journal. It is passed over. */
 #include "store/file/recovery/recovery.h"
 
+#include "base/array.h"
 #include "store/file/load/salvage.h"
 
 #include <errno.h>
@@ -34,14 +35,8 @@ struct replay {
 
 static bool add_extent(struct replay *rp, uint64_t first, uint64_t end)
 {
-    if (rp->sound_count == rp->sound_cap) {
-        size_t cap = rp->sound_cap == 0 ? 256 : rp->sound_cap * 2;
-        struct extent *grown = realloc(rp->sound, cap * sizeof *grown);
-        if (grown == NULL)
-            return false;
-        rp->sound = grown;
-        rp->sound_cap = cap;
-    }
+    if (!ARRAY_RESERVE(rp->sound, rp->sound_cap, rp->sound_count + 1, 256))
+        return false;
     rp->sound[rp->sound_count++] = (struct extent){first, end};
     return true;
 }

@@ -1,6 +1,8 @@
 /* Keeps the list of blocks, and finds the block and the live messages of a sequence. */
 #include "store/file/state/state.h"
 
+#include "base/array.h"
+
 #include <assert.h>
 #include <stdio.h>
 
@@ -9,14 +11,8 @@
 bool block_append_to_list(struct file_store *fs, struct block *b)
 {
     assert(fs->block_count == 0 || last_block(fs)->index < b->index);
-    if (fs->block_count == fs->block_cap) {
-        size_t cap = fs->block_cap == 0 ? 8 : fs->block_cap * 2;
-        struct block **grown = realloc(fs->blocks, cap * sizeof(struct block *));
-        if (grown == NULL)
-            return false;
-        fs->blocks = grown;
-        fs->block_cap = cap;
-    }
+    if (!ARRAY_RESERVE(fs->blocks, fs->block_cap, fs->block_count + 1, 8))
+        return false;
     fs->blocks[fs->block_count++] = b;
     return true;
 }

@@ -1,6 +1,7 @@
 /* Images of blocks, and the budget that they share. */
 #include "store/file/state/state.h"
 
+#include "base/array.h"
 #include "base/prefetch.h"
 #include "base/memory_budget.h"
 
@@ -258,14 +259,8 @@ bool image_room(struct store_cache *c, struct image *m, size_t n)
 
 bool image_add_offset(struct image *m, uint32_t offset, uint64_t seq)
 {
-    if (m->count == m->offset_cap) {
-        size_t cap = m->offset_cap == 0 ? 64 : m->offset_cap * 2;
-        uint32_t *grown = realloc(m->offsets, cap * sizeof *grown);
-        if (grown == NULL)
-            return false;
-        m->offsets = grown;
-        m->offset_cap = cap;
-    }
+    if (!ARRAY_RESERVE(m->offsets, m->offset_cap, m->count + 1, 64))
+        return false;
     if (m->count == 0)
         m->first_seq = seq;
     m->offsets[m->count++] = offset;

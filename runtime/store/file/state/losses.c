@@ -1,6 +1,7 @@
 /* Keeps the list of the messages that damage has taken, and the state of their repair. */
 #include "store/file/state/state.h"
 
+#include "base/array.h"
 #include "store/loss.h"
 
 static bool covers(const struct store_lost *l, uint64_t first, uint64_t last)
@@ -10,15 +11,7 @@ static bool covers(const struct store_lost *l, uint64_t first, uint64_t last)
 
 static bool has_room(struct lost_list *l)
 {
-    if (l->count < l->cap)
-        return true;
-    size_t cap = l->cap == 0 ? 8 : l->cap * 2;
-    struct store_lost *grown = realloc(l->ranges, cap * sizeof *grown);
-    if (grown == NULL)
-        return false;
-    l->ranges = grown;
-    l->cap = cap;
-    return true;
+    return ARRAY_RESERVE(l->ranges, l->cap, l->count + 1, 8);
 }
 
 static void push_range(struct lost_list *l, struct store_lost what)

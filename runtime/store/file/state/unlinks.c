@@ -1,6 +1,8 @@
 /* Queues the files that the next commits unlink. */
 #include "store/file/state/state.h"
 
+#include "base/array.h"
+
 void fs_order_unlink(const struct file_store *fs, struct later_unlink *u)
 {
     u->block = fs->block_count > 0 ? last_block(fs)->index : 0;
@@ -9,14 +11,9 @@ void fs_order_unlink(const struct file_store *fs, struct later_unlink *u)
 
 void fs_unlink_path_later(struct file_store *fs, const char *path)
 {
-    if (fs->unlink_count == fs->unlink_cap) {
-        size_t cap = fs->unlink_cap == 0 ? 8 : fs->unlink_cap * 2;
-        struct later_unlink *grown = realloc(fs->unlinks, cap * sizeof *grown);
-        fs->unlink_failed |= grown == NULL;
-        if (grown == NULL)
-            return;
-        fs->unlinks = grown;
-        fs->unlink_cap = cap;
+    if (!ARRAY_RESERVE(fs->unlinks, fs->unlink_cap, fs->unlink_count + 1, 8)) {
+        fs->unlink_failed = true;
+        return;
     }
     struct later_unlink u = {.path = path == NULL ? NULL : strdup(path)};
     if (path != NULL && u.path == NULL) {

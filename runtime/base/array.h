@@ -1,0 +1,27 @@
+/* array.h: makes room in an array that its owner keeps as a pointer and a capacity of type size_t.
+ *
+ * A NULL pointer with capacity 0 is an empty array, and the owner frees it with free(). The capacity at least
+ * doubles, so appending takes constant time on average. Growth moves the items. An array has one owner. */
+#ifndef BASE_ARRAY_H
+#define BASE_ARRAY_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+/* Returns the grown array and sets *cap, or returns `items` and leaves *cap if it cannot grow. */
+void *array_grow(void *items, size_t *cap, size_t needed, size_t item_size, size_t first_cap);
+
+/* Makes room for `needed` items in all. An empty array gets at least `first_cap`. Yields false, and changes
+ * nothing, on allocation failure or if the size overflows. It evaluates its arguments more than
+ * once, so `needed` must not depend on `cap`. */
+/* NOLINTBEGIN(bugprone-sizeof-expression): the items may be pointers. */
+#define ARRAY_RESERVE(items, cap, needed, first_cap) \
+    ((needed) <= (cap) ||                            \
+     ((items) = array_grow((items), &(cap), (needed), sizeof *(items), (first_cap)), (needed) <= (cap)))
+/* NOLINTEND(bugprone-sizeof-expression) */
+
+struct codec_out;
+/* The `grow` of a struct codec_out whose bytes are on the heap. Its owner frees `ptr`. */
+bool array_grow_out(struct codec_out *, size_t needed);
+
+#endif
