@@ -578,8 +578,8 @@ const struct problem_row problem_table[PROBLEMS] = {
             .lasts = 300,
             .one = "has dropped messages because its buffer was full",
             .several = "have dropped messages because their buffers were full",
-            .condition = "Publishes have filled `max_buffered_msgs` or `max_buffered_size`. Those without a "
-                         "reply subject are lost.",
+            .condition = "Publishes without a reply subject were lost, because the stream had "
+                         "`max_buffered_msgs` or `max_buffered_size` waiting.",
             .advice = "Let the publishers wait for acks, check the disk, or raise those limits.",
             .page = "jetstream.md#limits",
             .alert = "MidgeMessagesDropped",
@@ -713,8 +713,8 @@ const struct problem_row problem_table[PROBLEMS] = {
             .lasts = 60,
             .one = "refuses messages that do not fit",
             .several = "refuse messages that do not fit",
-            .condition = "A stream that is not nearly full refuses messages because of its `max_bytes` or "
-                         "its account's limit, as it does with large ones.",
+            .condition = "A stream that is not nearly full refuses messages: large ones because of its "
+                         "`max_bytes` or its account's limit, or any because its buffer is full.",
             .advice = "Raise the limit, or remove messages.",
             .page = "jetstream.md#limits",
             .alert = "MidgeStreamFull",

@@ -126,8 +126,8 @@ static void check_publishes(const struct hosted_stream *h, struct finding about,
 {
     const struct stream_service service = stream_service(h->engine);
     bool is_full = check_fill(h, about, sink);
-    about.stamp = service.size_refusals;
-    if (!is_full && service.size_refusals > 0)
+    about.stamp = service.size_refusals + atomic_load_explicit(&h->ingest.refused, memory_order_relaxed);
+    if (!is_full && about.stamp > 0)
         problem_report(sink, PROBLEM_STREAM_REFUSING, about, "messages refused: %llu",
                        (unsigned long long)about.stamp);
     about.stamp = atomic_load_explicit(&h->ingest.dropped, memory_order_relaxed);

@@ -59,7 +59,8 @@ struct hosted_ingest {
     atomic_bool confirms_mqtt;             /* MQTT publishers wait for its PubAck */
     _Atomic size_t waiting, waiting_bytes; /* the publishes in the stream's `box` */
     _Atomic int64_t moved_at;              /* when one of them last left it, or entered it empty */
-    _Atomic uint64_t dropped;              /* publishes for which the box had no room */
+    /* The publishes for which the box had no room: those without a reply subject, and those with one. */
+    _Atomic uint64_t dropped, refused;
     /* What the receivers of its republished messages have last charged for one, and until when that holds. */
     _Atomic int64_t republish_cost, republish_cost_until;
     struct msg_trace_part *traced; /* of the message that is being published */
