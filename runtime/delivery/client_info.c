@@ -36,13 +36,46 @@ static const struct codec_json_field fields[] = {
 const struct codec_json_table client_info_table =
     CODEC_JSON_TABLE("server.ClientInfo", struct client_info, fields);
 
+/* What decides where a request goes, and what it may do. A client cannot choose the size of these. */
+static const struct codec_json_field essential_fields[] = {
+    ROW(id, "id", CODEC_JSON_T_UINT),
+    TEXT(account, "acc"),
+    TEXT(service, "svc"),
+    TEXT(user, "user"),
+    TEXT(server, "server"),
+    TEXT(cluster, "cluster"),
+    ROW(alternates, "alts", CODEC_JSON_T_STRINGS),
+    TEXT(kind, "kind"),
+    TEXT(client_type, "client_type"),
+    TEXT(reply, "reply"),
+    TEXT(checked, "midge_checked"),
+    ROW(joining, "midge_joining", CODEC_JSON_T_BOOL),
+};
+static const struct codec_json_table essential_table =
+    CODEC_JSON_TABLE("server.ClientInfo", struct client_info, essential_fields);
+
+static bool parse_with(const struct codec_json_table *table, slice json, struct client_info *info,
+                       uint8_t room[CLIENT_INFO_ROOM])
+{
+    struct codec_arena arena = codec_arena_on(room, CLIENT_INFO_ROOM);
+    const struct codec_json_options options = {.arena = &arena, .borrow = true};
+    struct codec_json_error error;
+    return codec_json_read(table, info, json, &options, &error);
+}
+
+bool client_info_parse(slice json, struct client_info *info, uint8_t room[CLIENT_INFO_ROOM])
+{
+    const struct client_info defaults = *info;
+    if (parse_with(&client_info_table, json, info, room))
+        return true;
+    *info = defaults;
+    return parse_with(&essential_table, json, info, room);
+}
+
 bool client_info_read(slice hdr, struct client_info *info, uint8_t room[CLIENT_INFO_ROOM])
 {
     slice value;
-    struct codec_arena arena = codec_arena_on(room, CLIENT_INFO_ROOM);
-    struct codec_json_options options = {.arena = &arena, .borrow = true};
-    struct codec_json_error error;
     *info = (struct client_info){.rtt = 0};
     return codec_headers_get(hdr, SLICE_LIT(CLIENT_INFO_HEADER), &value) &&
-           codec_json_read(&client_info_table, info, value, &options, &error);
+           client_info_parse(value, info, room);
 }

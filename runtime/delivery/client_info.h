@@ -34,8 +34,11 @@ struct client_info {
 extern const struct codec_json_table client_info_table;
 
 /* client_info_read parses the Nats-Request-Info header in the header block `hdr`. The strings of `*info`
- * point into `room` or `hdr`. It returns false if the header is missing or invalid. */
+ * point into `room` or `hdr`. It returns false if the header is missing or invalid. If `room` is too small,
+ * it omits the fields that only describe the client, such as its name and tags. */
 enum { CLIENT_INFO_ROOM = 8192 };
 bool client_info_read(slice hdr, struct client_info *info, uint8_t room[CLIENT_INFO_ROOM]);
+/* Does the same with the header's value. A field that it lacks keeps its value in `*info`. */
+bool client_info_parse(slice json, struct client_info *info, uint8_t room[CLIENT_INFO_ROOM]);
 
 #endif

@@ -666,8 +666,16 @@ static size_t on_bytes(struct net_conn *conn, slice all)
 
 /* ---- messages to the peer ---- */
 
-/* Returns false, with nothing written, on allocation failure or if the line cannot be encoded. The peer would
- * read a payload without its line as protocol. */
+/* A peer closes the link for a longer line than its limit, which is taken to be the same as this server's. */
+static bool is_too_long(const struct link *l, size_t line)
+{
+    const size_t frame = sizeof "RMSG \r\n" - 1;
+    return line > CODEC_FABRIC_LINE_LIMIT + frame &&
+           line - frame > link_settings_of(l->params)->max_control_line;
+}
+
+/* Returns false, with nothing written, on allocation failure or if the line cannot be encoded or is too long.
+ * The peer would read a payload without its line as protocol. */
 static bool write_frame(struct link *l, struct touched *t, const struct codec_fabric_event *e, size_t line,
                         struct message *m)
 {
@@ -680,7 +688,7 @@ static bool write_frame(struct link *l, struct touched *t, const struct codec_fa
         return false;
     }
     size_t n = codec_fabric_encode(l->kind->dialect, e, at, line);
-    if (n == 0)
+    if (n == 0 || is_too_long(l, n))
         return false;
     if (shared == NULL) {
         if (m->hdr.len > 0)
@@ -714,9 +722,9 @@ size_t link_send(struct link *l, struct delivery *d, const struct codec_fabric_e
         add(&d->peer_out_msgs, 1);
         add(&d->peer_out_bytes, message_size(m));
     } else if (invalid) {
-        log_limited(
-            l->params->log, LOG_WRN,
-            "A message was not sent to another server: its subject, reply or account has white space");
+        log_limited(l->params->log, LOG_WRN,
+                    "A message was not sent to another server: its subject, reply or account has white "
+                    "space, or they are too long");
     }
     return waits;
 }

@@ -126,14 +126,11 @@ void meta_view_put_alternates(const struct names *streams, slice domain, slice s
                               struct codec_json_writer *w)
 {
     uint8_t room[CLIENT_INFO_ROOM];
-    struct codec_arena arena = codec_arena_on(room, sizeof room);
-    const struct codec_json_options how = {.arena = &arena, .borrow = true};
-    struct codec_json_error wrong;
     struct client_info client = {.rtt = 0};
     size_t count = 0;
     for (size_t i = 0; streams != NULL && i < streams->count; i++)
         count += is_one(streams->items[i].value, stream);
-    if (count < 2 || !codec_json_read(&client_info_table, &client, asker, &how, &wrong))
+    if (count < 2 || !client_info_parse(asker, &client, room))
         return;
     codec_json_key(w, SLICE_LIT("alternates"));
     codec_json_array(w);

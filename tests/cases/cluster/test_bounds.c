@@ -225,7 +225,66 @@ static void test_a_larger_configuration_of_an_earlier_release_opens_and_cannot_g
     rig_close(&rig);
 }
 
+static const char *repeated(char c, size_t count)
+{
+    static char text[1 << 17];
+    memset(text, c, count);
+    text[count] = '\0';
+    return text;
+}
+
+/* JSON escapes each "<", so reading the name needs memory. */
+static void test_a_client_with_a_long_name_creates_streams(void)
+{
+    rig_open(&rig, 1, 3, "");
+    rig.more = "max_control_line: 32KB";
+    for (unsigned i = 0; i < rig.count; i++) {
+        CU_ASSERT_FATAL(rig_reload(&rig, i));
+        struct sim_client *c = sim_client_new(rig.servers[i], false);
+        sim_client_send(
+            c, "CONNECT {\"verbose\":false,\"user\":\"a\",\"pass\":\"a\",\"name\":\"%s\"}\r\nSUB r 1\r\n",
+            repeated('<', 20000));
+        sim_client_send(c, "PUB $JS.API.STREAM.CREATE.S%u r 13\r\n{\"name\":\"S%u\"}\r\n", i, i);
+        rig_run(&rig, 3 * RIG_SECOND);
+        CU_ASSERT(has(sim_client_sync(c), "did_create"));
+    }
+    rig_close(&rig);
+}
+
+/* The route would lose the messages that follow, also those of other accounts. */
+static void test_a_subject_that_is_too_long_for_a_route_closes_none(void)
+{
+    struct byte_buf config = {0};
+    open_rig(3);
+    buf_slice(&config,
+              SLICE_LIT("{\"name\":\"S\",\"subjects\":[\"s\"],\"republish\":{\"src\":\"s\",\"dest\":\"r."));
+    buf_slice(&config, slice_str(repeated('x', 70000)));
+    buf_slice(&config, SLICE_LIT("\"}}"));
+    CU_ASSERT_FATAL(has(request("$JS.API.STREAM.CREATE.S", buf_view(&config)), "\"config\""));
+    buf_free(&config);
+    struct sim_client *readers[3];
+    for (unsigned i = 0; i < rig.count; i++) {
+        readers[i] = rig_client(&rig, i, false);
+        sim_client_send(readers[i], "SUB r.* 7\r\n");
+    }
+    rig_run(&rig, RIG_SECOND);
+    char *log = NULL;
+    size_t size = 0;
+    FILE *f = open_memstream(&log, &size);
+    sim_server_log(rig.servers[0], f);
+    CU_ASSERT(rig_expect(&rig, 0, "s", "m", "\"seq\":1"));
+    rig_run(&rig, RIG_SECOND);
+    fflush(f);
+    CU_ASSERT(has(log, "A message was not sent to another server"));
+    CU_ASSERT_PTR_NULL(strstr(log, "connection closed"));
+    rig_close(&rig);
+    fclose(f);
+    free(log);
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(test_a_client_with_a_long_name_creates_streams),
+    UNIT_TEST(test_a_subject_that_is_too_long_for_a_route_closes_none),
     UNIT_TEST(test_a_long_purge_filter_is_refused),
     UNIT_TEST(test_a_stream_that_an_earlier_release_has_stopped_runs_again),
     UNIT_TEST(test_a_replicated_memory_stream_refuses_what_it_cannot_hold),

@@ -128,9 +128,6 @@ static bool is_offline(struct js_clustered *c, const struct js_task *t)
 static void request_index(struct js_clustered *c, struct js_task *t)
 {
     uint8_t room[CLIENT_INFO_ROOM];
-    struct codec_arena arena = codec_arena_on(room, sizeof(room));
-    struct codec_json_options how = {.arena = &arena, .borrow = true};
-    struct codec_json_error wrong;
     struct client_info client = {.cluster =
                                      c->node->options.clustering.name}; /* an operator's says nothing */
     struct js_failure why = {0};
@@ -138,8 +135,7 @@ static void request_index(struct js_clustered *c, struct js_task *t)
     struct codec_out subject = js_out();
     bool removes = t->kind == JS_STREAM_DELETE || t->kind == JS_CONSUMER_DELETE;
     bool creates = t->kind == JS_STREAM_CREATE || t->kind == JS_CONSUMER_CREATE;
-    if (c->lead == NULL ||
-        (t->client.len > 0 && !codec_json_read(&client_info_table, &client, t->client, &how, &wrong))) {
+    if (c->lead == NULL || (t->client.len > 0 && !client_info_parse(t->client, &client, room))) {
         js_task_end(c->node, t, JS_ERR_CLUSTER_NOT_AVAIL);
         return;
     }
