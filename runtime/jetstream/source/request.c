@@ -507,7 +507,6 @@ static void lower_level(struct upstream *in, int64_t now)
 static void watch_rival(struct upstream *in, int64_t now)
 {
     struct codec_out to = js_out();
-    in->fails = in->fails < STOPPED_FAILS ? in->fails : STOPPED_FAILS;
     upstream_retry(in, true, now);
     in->answer_tag = upstream_tag(in);
     if (!in->rival.yields && name_request(in, API_INFO, text_of(&in->consumer), SLICE_EMPTY, &to))

@@ -8,7 +8,8 @@
 #define SECOND            INT64_C(1000000000)
 #define PACE              (2 * SECOND) /* between two requests */
 #define BACKOFF           (SECOND / 4) /* after the first failure; it doubles with each further one */
-#define MOST              (120 * SECOND)
+#define DOUBLINGS         5            /* of the backoff, which then stays at 8 s */
+#define PAUSE_MAX         (120 * SECOND)
 #define SILENCE           (3 * SECOND)  /* without a word from the consumer: three heartbeats are missing */
 #define DURABLE_SILENCE   (10 * SECOND) /* the same where the consumer is not of our making */
 #define JITTER_NS         UINT64_C(100000000)
@@ -48,8 +49,7 @@ static int64_t delay(const struct upstream *in, int64_t now)
     int64_t since = in->requested_at == STORE_TIME_NONE ? PACE : now - in->requested_at;
     if (in->fails == 0)
         return (since < PACE ? PACE - since : 0) + jitter(in->all);
-    int64_t backoff = BACKOFF << (in->fails < 12 ? in->fails - 1 : 11);
-    return (backoff < MOST ? backoff : MOST) + jitter(in->all);
+    return (BACKOFF << (in->fails <= DOUBLINGS ? in->fails - 1 : DOUBLINGS)) + jitter(in->all);
 }
 
 /* ---- one intake ---- */
@@ -520,7 +520,7 @@ static void locate(struct sourcing *s, int64_t now)
 void upstream_note_pause(struct upstream *in, int64_t now)
 {
     int64_t pause = now - in->last_received;
-    int64_t doubled = pause < MOST / 2 ? 2 * pause : MOST, decayed = in->allowed_pause - pause / 4;
+    int64_t doubled = pause < PAUSE_MAX / 2 ? 2 * pause : PAUSE_MAX, decayed = in->allowed_pause - pause / 4;
     in->allowed_pause = doubled > decayed ? doubled : decayed;
 }
 

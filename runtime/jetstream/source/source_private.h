@@ -17,7 +17,6 @@
 
 enum {
     HASH_LEN = 8,
-    STOPPED_FAILS = 5, /* failures that count toward a stopped mirror's backoff, which stays at 8 s */
 };
 
 /* The API level of the consumer request. An upstream lowers it when the origin's server is too old. */

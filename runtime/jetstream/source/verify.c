@@ -123,10 +123,10 @@ static enum store_rc recall_mirrored(struct upstream *in, int64_t now)
     struct store_msg m;
     store_state(stream_store(stream), &st);
     enum store_rc rc = store_load(stream_store(stream), in->seq, &m);
-    in->last =
-        (struct last_copied){.seq = in->seq,
-                             .ts = STORE_TIME_NONE,
-                             .latest = is_filtered(in->config) ? stream_wall(stream, now) : st.last_ts};
+    /* A mirror that has only skipped has no time of its origin. What it has skipped is older than now. */
+    bool has_skipped = is_filtered(in->config) || st.last_ts == STORE_TIME_NONE;
+    in->last = (struct last_copied){
+        .seq = in->seq, .ts = STORE_TIME_NONE, .latest = has_skipped ? stream_wall(stream, now) : st.last_ts};
     if (rc == STORE_OK)
         upstream_advance(in, in->seq, m.ts, true);
     return rc;
@@ -333,7 +333,6 @@ static void stop_mirror(struct upstream *in, const char *why, int64_t now)
     in->identity.len = known_identity(in).len;
     codec_out_put(&in->identity, STOPPED);
     in->unrecorded = true;
-    in->fails = in->fails < STOPPED_FAILS ? in->fails : STOPPED_FAILS;
     upstream_retry(in, true, now);
 }
 

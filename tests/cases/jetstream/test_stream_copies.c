@@ -395,7 +395,21 @@ ON_BOTH(an_update_warns_that_consumers_keep_their_settings)
     CU_ASSERT_PTR_NOT_NULL(strstr(log, "Existing consumers keep theirs"));
 }
 
+/* It happens twice, because a longer backoff could end at a lucky moment. */
+ON_BOTH(a_source_soon_finds_an_origin_that_is_created_late)
+{
+    create('G', ",'sources':[{'name':'S'},{'name':'T'}]");
+    for (unsigned i = 0; i < 2; i++) {
+        rig_run(&rig, 300 * RIG_SECOND);
+        create("ST"[i], "");
+        CU_ASSERT(rig_expect(&rig, 0, i == 0 ? "s.a" : "t.a", "m", "\"seq\":1"));
+        rig_run(&rig, 10 * RIG_SECOND);
+        CU_ASSERT(rig_expect(&rig, 0, INFO "G", "", text("'messages':%u,", i + 1)));
+    }
+}
+
 static const struct unit_test tests[] = {
+    UNIT_TEST(a_source_soon_finds_an_origin_that_is_created_late),
     UNIT_TEST(a_queue_with_steady_traffic_frees_its_copied_jobs),
     UNIT_TEST(a_redriven_job_is_copied_once),
     UNIT_TEST(a_redrive_leaves_the_letter_of_a_message_that_will_be_passed_over),

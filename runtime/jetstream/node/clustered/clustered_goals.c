@@ -225,6 +225,15 @@ static bool describe_consumer(const struct js_clustered *c, struct js_goal *g, c
     return consumer_config_copy(&g->own.consumer_config, &k->config);
 }
 
+/* A request that creates a consumer for sourcing also resets it (control/task.c), so a replay must not serve
+ * that request again. A mirror or source that does wait for the reply repeats its request. */
+static bool may_replay_reset(const struct js_clustered *c, const struct meta_change *m)
+{
+    const struct consumer_assignment *k = m->consumer;
+    return k != NULL && m->effect == META_RUN && k->config.sourcing && k->predates_start &&
+           !applies_live_entry(c);
+}
+
 static bool describe(const struct js_clustered *c, struct js_goal *g, const struct meta_change *m, bool again)
 {
     const struct consumer_assignment *k = m->consumer;
@@ -232,7 +241,7 @@ static bool describe(const struct js_clustered *c, struct js_goal *g, const stru
     g->created = js_time_ns(k != NULL ? k->created : m->stream->created);
     g->shared = group_has_log(group_of(m)) || (k != NULL && runs && k->state.len > 0) ||
                 (m->old_consumer != NULL && group_has_log(&m->old_consumer->group));
-    if (fresh && has_client(m, g->shared)) {
+    if (fresh && has_client(m, g->shared) && !may_replay_reset(c, m)) {
         g->client = js_clustered_client(c, m,
                                         k != NULL ? runs ? JS_CONSUMER_UPDATE : JS_CONSUMER_DELETE
                                         : runs    ? JS_STREAM_UPDATE

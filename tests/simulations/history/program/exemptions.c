@@ -167,15 +167,9 @@ static const struct exemption exemptions[] = {
     /* DISK-10: A hole in the unacknowledged last write of an origin looks like damage. */
     {"hole-counts-as-damage", DEFECT, "^[ST] (event|backup): .*is damaged", "",
      {"^publish <S> (pipelined|fast).*during power_cut_in_write.*inconclusive.*<S> removed a new message"}},
-    /* MIRROR-22: Without a message, a mirror that has restarted has nothing to compare with a new origin. */
-    {"empty-mirror-stops", DEFECT, "^M state: /message is null", "\\[M stopped]",
-     {"S .*'first_seq':[1-9]", "^event . (kill|power_cut|stop|lame_duck)(.|\n)*event S recreate"}},
     /* MIRROR-10: A restored copy reads its last job again. The queue then keeps that job for a deleted worker. */
     {"job-waits-for-a-deleted-worker", DEFECT, "^S state: /message", "^(stream|update) [MG].*\\[subject has more]",
      {"S .*'workqueue'", "^event [MG] restore", "^(edit|drop) S"}},
-    /* CONSUMER-14: The replay of its creation resets a consumer for sourcing, which repeats what is not acknowledged. */
-    {"sourcing-consumer-starts-again", DEFECT, "^..C. state: /(delivered|ack_floor)/consumer_seq is 0", EVENT,
-     {CLUSTER, "^consumer <C> .*'sourcing':true"}},
     /* DISK-11: A full copy tries again during a failing delete, skips that message, and acknowledges beyond it. */
     {"copy-passes-a-failed-delete", DEFECT, "^S state: /message", "\\[overlaps a delete].*\\[the deleted message is gone]",
      {FULL_COPY, CONSUMED}},
