@@ -9,6 +9,7 @@
 #include "server/cli/output.h"
 #include "server/cli/replaced.h"
 #include "server/cli/settings.h"
+#include "server/cli/stream_change.h"
 
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -281,6 +282,16 @@ static void check_skipped(const char *directory, struct account_streams all)
     }
 }
 
+/* A stream that is restored with all its origins takes from them only what it would have taken before. */
+static bool copies_from_outside(struct account_streams all, const struct account_stream *s)
+{
+    slice mirror = json_get(s->config, "mirror");
+    bool outside = mirror.len > 0 && account_find(all, json_get_text(mirror, "name")) == NULL;
+    for (struct json_walk w = json_walk_of(json_get(s->config, "sources")); json_next(&w);)
+        outside |= account_find(all, json_get_text(w.value, "name")) == NULL;
+    return outside;
+}
+
 static void run_account_restore(void)
 {
     struct account_streams all = account_files_open(operand(0));
@@ -293,6 +304,10 @@ static void run_account_restore(void)
     for (size_t i = 0; i < all.count; i++) {
         choose_config(&all.items[i]);
         account_files_check(&all.items[i]);
+    }
+    for (const struct account_stream *s = all.items; s < all.items + all.count; s++) {
+        if (copies_from_outside(all, s))
+            stream_confirm_creation("restore", cli_format("stream %s", s->name), s->config);
     }
     bool deleted = flag_on("replace") && account_delete_existing(all, operand(0));
     for (size_t i = 0; deleted && i < all.count; i++)

@@ -80,6 +80,24 @@ static void check_limits(const struct account_stream *s, slice account)
     check_limit(s, limits, "max_ack_pending", s->backup.max_ack_pending, 1);
 }
 
+/* A mirror outside the backup stays as it is. It stops if it has copied more than its restored origin has. */
+static void warn_of_mirrors(struct account_streams all)
+{
+    slice names = api_list(SLICE_LIT("streams"), SLICE_LIT("STREAM.NAMES"), SLICE_LIT("{}"), "streams");
+    for (struct json_walk w = json_walk_of(names); json_next(&w);) {
+        slice name = json_get_text(w.value, "");
+        if (account_find(all, name) != NULL)
+            continue;
+        slice info = api_optional(api_subject(cli_format("STREAM.INFO.%.*s", CLI_S(name))), SLICE_EMPTY);
+        const struct account_stream *origin = account_find(all, json_get_text(info, "config.mirror.name"));
+        if (origin != NULL && json_get_text(info, "config.mirror.external.api").len == 0 &&
+            json_get_int(info, "state.last_seq") > origin->backup.last_seq)
+            cli_note("warning: mirror %.*s will stop, because it is not restored and its origin %s goes back "
+                     "to sequence %lld; save what only the mirror has, then delete it and create it again",
+                     CLI_S(name), origin->name, (long long)origin->backup.last_seq);
+    }
+}
+
 /* All are deleted before the first restore, because deleting a copy deletes its consumer on the origin. */
 bool account_delete_existing(struct account_streams all, const char *directory)
 {
@@ -100,6 +118,7 @@ bool account_delete_existing(struct account_streams all, const char *directory)
         cli_scope_end(outer);
     }
     cli_add_to_failure(NULL);
+    warn_of_mirrors(all);
     question_confirm("delete %zu streams with their %lld messages and their consumers", count,
                      (long long)messages);
     replaced_save(all, directory, true);

@@ -304,6 +304,40 @@ def test_a_repair_invents_no_metadata_for_a_member(p):
     assert payloads(p, "S") == ["m"] * 2
 
 
+def test_a_restore_names_the_mirrors_that_it_stops(p):
+    p.serve(JETSTREAM)
+    fill(p, "S", "old")
+    p.run("account", "backup", "b")
+    for name, messages in ("LEVEL", 2), ("AHEAD", 4):
+        p.run("stream", "add", name, "--mirror", "S")
+        while p.json("stream", "info", name)["state"]["messages"] < messages:
+            time.sleep(0.05)
+        if name == "LEVEL":
+            assert "will stop" not in attempt(p, "account", "restore", "b", "--replace", answer="n").stderr
+            p.run("stream", "rm", name, "-f")
+            p.run("pub", "-Jq", "S", "new", "--count", 2)
+    result = attempt(p, "account", "restore", "b", "--replace", "-f")
+    assert result.returncode == 0 and "mirror AHEAD will stop" in result.stderr, result
+
+
+def test_a_stream_that_has_filled_its_server_can_be_restored(p):
+    """The last message has taken the server above its limit."""
+    if p.program != MIDGE:
+        return
+    p.serve("jetstream { store_dir: js, max_file_store: 1000000 }")
+    p.run("stream", "add", "S")
+    assert attempt(p, "pub", "-Jq", "S", "x" * 30000, "--count", 40).returncode != 0
+    state = p.json("stream", "info", "S")["state"]
+    assert state["bytes"] > 1000000
+    p.run("stream", "backup", "S", "b")
+    p.run("stream", "rm", "S", "-f")
+    p.run("stream", "restore", "b")
+    assert p.json("stream", "info", "S")["state"]["messages"] == state["messages"]
+    p.run("stream", "rm", "S", "-f")
+    fill(p, "T", "x" * 30000, 4)
+    p.run("stream", "restore", "b", code=REFUSED)
+
+
 def test_an_object_stays_whole_without_the_right_to_purge(p):
     p.serve(DENYING % ("js", "PURGE.*"))
     p.run("object", "add", "B")

@@ -187,6 +187,18 @@ def test_a_restore_is_judged_as_a_creation(p):
     p.run("stream", "restore", "recent", "--force")
 
 
+def test_the_restore_of_an_account_is_judged_too(p):
+    p.serve(JETSTREAM)
+    p.run("stream", "add", "RECENT", "--source", "JOBS", "--max-msgs", 2)
+    p.run("account", "backup", "b")
+    p.run("stream", "rm", "RECENT", "-f")
+    p.run("stream", "add", "JOBS", "--retention", "workqueue")
+    p.run("pub", "-J", "JOBS", "m", "--count", 10)
+    assert "10 messages out of JOBS" in p.run("account", "restore", "b", code=USAGE)
+    assert p.json("stream", "ls") == ["JOBS"]
+    p.run("account", "restore", "b", "--force")
+
+
 def test_questions_say_what_is_removed(p):
     p.serve(JETSTREAM)
     p.run("stream", "add", "I", "--retention", "interest")

@@ -200,8 +200,11 @@ static bool admit(void *ctx, uint64_t msgs, uint64_t bytes)
         bytes - (r->unpacker.restore != NULL ? min_u64(bytes, restore_diverted(r->unpacker.restore)) : 0);
     in_all -= memory ? 0 : tier_service_cached(r->node->options.tier);
     (void)msgs;
+    /* A server takes a message while it is below its limit, so its streams can have exceeded that by one. */
+    int64_t message = atomic_load(&r->node->max_payload);
+    in_all -= message > 0 && message < of_server / 10 ? message : of_server / 10;
     return account_usage_check(&r->account->usage, tier, r->config.storage, bytes) == JS_OK &&
-           (of_server < 0 || (in_all <= of_server && local <= (uint64_t)(of_server - in_all)));
+           (of_server < 0 || (in_all <= of_server && local <= (uint64_t)of_server - (uint64_t)in_all));
 }
 
 /* ---- the end ---- */
