@@ -284,7 +284,7 @@ groups:
         labels: {severity: critical, problem: stream_failed}
         annotations:
           summary: "Streams ({{ $value }}) have failed."
-          description: "If the disk is full, free space. Otherwise read the cause in the log: the disk, the owner of a file, or an entry of the Raft log. `midge store verify` examines the files. In a cluster, stop a server whose disk has failed, and replace its volume."
+          description: "If the disk is full, free space. Otherwise read the cause in the log: the disk, the owner of a file, the encryption key, or an entry of the Raft log. `midge store verify` examines the files. In a cluster, stop a server whose disk has failed, and replace its volume."
 
       - alert: MidgeStreamFailed
         expr: max by (job, cluster) (gnatsd_problems{problem="jetstream_disabled"}) > 0

@@ -504,7 +504,7 @@ const struct problem_row problem_table[PROBLEMS] = {
             .several = "have failed",
             .condition = "The stream could not be recovered, cannot write, or has files that cannot be read.",
             .advice = "If the disk is full, free space. Otherwise read the cause in the log: the disk, the "
-                      "owner of a file, or an entry of the Raft "
+                      "owner of a file, the encryption key, or an entry of the Raft "
                       "log. `midge store verify` examines the files. In a cluster, stop a server whose disk "
                       "has failed, and replace its volume.",
             .alert = "MidgeStreamFailed",
