@@ -338,6 +338,25 @@ def test_a_stream_that_has_filled_its_server_can_be_restored(p):
     p.run("stream", "restore", "b", code=REFUSED)
 
 
+def test_a_user_with_long_permissions_restores_dead_letter_settings(p):
+    if p.program != MIDGE:
+        return
+    api = ['"$JS.API.>"', '"$JS.SNAPSHOT.>"', *(f'"$JS.ACK.STREAM{i}.>"' for i in range(300))]
+    rules = {"api": (api, []), "other": (api + ["other"], []), "denied": (api + ['"*"'], ["dead"]),
+             "allowed": (api + ["dead"], [])}
+    users = ", ".join(f"{{user: {name}, password: p, permissions {{ publish {{ allow: [{', '.join(allow)}], "
+                      f"deny: [{', '.join(['never', *deny])}] }} }} }}" for name, (allow, deny) in rules.items())
+    p.serve(f"{JETSTREAM}\nno_auth_user: u\n"
+            f"accounts {{ T {{ jetstream: on, users: [{{user: u, password: p}}, {users}] }} }}")
+    p.run("stream", "add", "S")
+    p.run("consumer", "add", "S", "w", "--dead-letter", "dead")
+    p.run("stream", "backup", "S", "b")
+    p.run("stream", "rm", "S", "-f")
+    for name in rules:
+        result = attempt(p, "stream", "restore", "b", "--user", name, "--password", "p")
+        assert result.returncode == 0 if name == "allowed" else "no permission to publish" in result.stderr, result
+
+
 def test_an_object_stays_whole_without_the_right_to_purge(p):
     p.serve(DENYING % ("js", "PURGE.*"))
     p.run("object", "add", "B")

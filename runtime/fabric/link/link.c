@@ -670,7 +670,7 @@ static size_t on_bytes(struct net_conn *conn, slice all)
 static bool is_too_long(const struct link *l, size_t line)
 {
     const size_t frame = sizeof "RMSG \r\n" - 1;
-    return line > CODEC_FABRIC_LINE_LIMIT + frame &&
+    return line > (size_t)CODEC_FABRIC_LINE_LIMIT + frame &&
            line - frame > link_settings_of(l->params)->max_control_line;
 }
 

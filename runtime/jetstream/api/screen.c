@@ -290,6 +290,31 @@ static bool forbids_mqtt(const struct permissions *p, slice subject)
     return permissions_forbids_some(p);
 }
 
+/* Appends only the rules that can concern a dead letter. Most long lists name JetStream's own subjects.
+ * Leaving those out allows less and never more, provided that the list does not become empty. */
+static bool put_publish_rules(struct codec_out *out, slice permissions)
+{
+    struct publisher p = {.memory = NULL};
+    struct js_failure ignored;
+    bool ok = js_document_read(&publisher_table, &p, permissions, false, &ignored);
+    struct codec_json_strings *allow = &p.publish.allow;
+    slice *kept = ok ? calloc(allow->count + 1, sizeof *kept) : NULL;
+    size_t count = 0;
+    for (size_t i = 0; kept != NULL && i < allow->count; i++) {
+        if (!slice_starts(allow->items[i], SLICE_LIT("$JS.")))
+            kept[count++] = allow->items[i];
+    }
+    ok = kept != NULL && (count > 0 || allow->count == 0);
+    if (ok) {
+        const struct publisher shown = {.publish = {{.items = kept, .count = count}, p.publish.deny}};
+        struct codec_json_writer w = codec_json_writer_on(out);
+        codec_json_write(&w, &publisher_table, &shown);
+    }
+    free(kept);
+    js_document_free(&publisher_table, &p);
+    return ok;
+}
+
 static uint32_t screen_restore(struct delivery *d, struct origin *from, struct account *a,
                                const struct message *m, const struct delivery_publisher *p)
 {
@@ -297,10 +322,15 @@ static uint32_t screen_restore(struct delivery *d, struct origin *from, struct a
     struct codec_out list = codec_out_on(text, sizeof text);
     slice before = checked_before(from, m);
     codec_out_byte(&list, '[');
-    codec_out_put(&list, p->permissions == NULL ? SLICE_LIT("{}") : permissions_json(p->permissions));
+    slice permissions = p->permissions == NULL ? SLICE_LIT("{}") : permissions_json(p->permissions);
+    bool written = true;
+    if (permissions.len + before.len + 2 <= sizeof text)
+        codec_out_put(&list, permissions);
+    else
+        written = put_publish_rules(&list, permissions);
     codec_out_put(&list, before.len > 0 ? SLICE_LIT(",") : SLICE_LIT("]"));
     codec_out_put(&list, slice_from(before, 1));
-    bool known = codec_out_ok(&list) && (before.len == 0 || before.ptr[0] == '[');
+    bool known = written && codec_out_ok(&list) && (before.len == 0 || before.ptr[0] == '[');
     return pass_on(d, from, a, m, known ? codec_out_slice(&list) : REFUSED, false);
 }
 
