@@ -591,9 +591,9 @@ static void test_a_reload_withdraws_a_dead_letter_subject(void)
         request(c, "$JS.API.CONSUMER.MSG.NEXT.S.w", "_INBOX.r", "", "");
         CU_ASSERT_EQUAL(messages_of(admin), rows[i].allowed ? kept + 1 : 0);
         kept = rows[i].allowed ? 0 : kept + 1;
-        CU_ASSERT_EQUAL(
-            occurrences(request(c, "$JS.API.CONSUMER.INFO.S.w", "_INBOX.r", "", ""), "dead_letter_subjects"),
-            kept > 0);
+        CU_ASSERT_EQUAL(occurrences(request(c, "$JS.API.CONSUMER.INFO.S.w", "_INBOX.r", "", ""),
+                                    "\"error\":\"the server's dead_letter_subjects"),
+                        kept > 0);
     }
     end();
     CU_ASSERT_FALSE(sim_config_is_good("dead_letter_subjects { A: [\"a..b\"] }"));
