@@ -12,9 +12,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define ERR_LINE_MAX (2 * CLIENT_QUOTE_MAX + 256)
-#define LINGER_NS    ((int64_t)1000000000) /* how long a closing connection may take its last bytes */
-#define LINE_START   4096
+#define ERR_LINE_MAX       (2 * CLIENT_QUOTE_MAX + 256)
+#define CONNECT_TIMEOUT_NS (90 * INT64_C(1000000000))
+#define LINGER_NS          ((int64_t)1000000000) /* how long a closing connection may take its last bytes */
+#define LINE_START         4096
 
 /* ---- per loop ---- */
 
@@ -438,6 +439,8 @@ void client_started(struct client *c)
         return;
     if (c->auth_required)
         net_arm(c->conn.loop, &c->auth_timer, c->conn.loop->now + timeout, client_auth_timeout, c);
+    else if (c->speech != NULL) /* MQTT has no PING that would find a dead socket before its CONNECT. */
+        net_arm(c->conn.loop, &c->auth_timer, c->conn.loop->now + CONNECT_TIMEOUT_NS, client_auth_timeout, c);
     if (c->speech == NULL)
         client_arm_ping(c, client_ping_interval(c));
     net_conn_start(&c->conn);

@@ -149,6 +149,9 @@ static void read_login(struct settings *s, slice context)
     read_keys(s, SLICE_EMPTY);
     if (s->user != NULL || s->creds != NULL || s->nkey != NULL || s->jwt != NULL || s->seed != NULL)
         return;
+    const char *urls = given("server", "NATS_URL");
+    if (urls != NULL && url_login_first(slice_str(urls)).password.len > 0)
+        return;
     read_keys(s, context);
     if (s->token == NULL && s->token_file == NULL)
         read_user_and_token(s, context);

@@ -2,9 +2,12 @@
 #include "account/oidc/rules.h"
 #include "server/cli/commands.h"
 #include "server/cli/output.h"
+#include "server/cli/settings.h"
 #include "server/cli/secret.h"
 #include "server/cli/server_config.h"
 #include "server/oidc/fetch.h"
+
+#include <unistd.h>
 
 enum { INPUT_MAX = 1 << 20 };
 
@@ -137,8 +140,13 @@ static void run_check(void)
     if (options->oidc == NULL)
         cli_fail(CLI_FAILED, "%s has no oidc block", flag_text("config"));
     const char *path = flag_given("token-file") ? flag_text("token-file") : "-";
+    const char *variable = flag_given("token-file") ? NULL : settings_variable("NATS_TOKEN_FILE");
     secret_need_path(path, "--token-file");
-    slice input = cli_read_file(path, INPUT_MAX);
+    slice input = variable != NULL && isatty(STDIN_FILENO) ? SLICE_EMPTY : cli_read_file(path, INPUT_MAX);
+    if (input.len == 0 && variable != NULL) { /* A token that is piped in comes first. */
+        secret_need_path(variable, "NATS_TOKEN_FILE");
+        input = cli_read_file(variable, INPUT_MAX);
+    }
     slice text = cli_split(&input, '\0');
     if (text.len == 0)
         refuse("the input is empty; pass the token on standard input, or with --token-file");
@@ -168,7 +176,8 @@ static const struct flag flags[] = {
 const struct command token_commands[] = {
     {"check", "", run_check, flags, no_connection,
      "Print a token's rule and permissions, or why it is refused.\n"
-     "It reads the token from the standard input or --token-file, and fetches the issuer's keys.",
+     "It reads the token from --token-file, the standard input or NATS_TOKEN_FILE, and fetches the issuer's "
+     "keys.",
      NULL},
     COMMANDS_END,
 };

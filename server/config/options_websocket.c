@@ -191,6 +191,8 @@ static const char *check_console(const struct options *o)
 {
     const struct opt_websocket *w = &o->websocket;
     struct websocket_origin origin;
+    if (w->by_flag && (w->l.port < -1 || w->l.port > UINT16_MAX))
+        return "--console: a port is at most 65535, or -1 for any free one";
     if (w->flag_conflict)
         return "--console cannot be used beside a WebSocket listener: set `console: true` in the websocket "
                "block";

@@ -169,13 +169,14 @@ static void put_connection(struct codec_json_writer *w, const struct client_view
     }
     if (o->subs || o->subs_detail)
         put_subs(w, v, o->subs_detail);
-    if (o->auth) {
+    bool shows_jwt = o->auth || v->stop != 0; /* The Go server always shows that of a closed connection. */
+    if (shows_jwt) {
         put_string_if(w, "jwt", v->jwt);
         put_string_if(w, "issuer_key", v->issuer_key);
     }
-    if (o->auth && !(global && v->stop != 0))
+    if ((o->auth || (shows_jwt && v->issuer_key.len > 0)) && !(global && v->stop != 0))
         put_string_if(w, "name_tag", v->account_tag);
-    if (o->auth && v->tags.len > 0) {
+    if (shows_jwt && v->tags.len > 0) {
         codec_json_key(w, SLICE_LIT("tags"));
         codec_json_raw(w, v->tags);
     }

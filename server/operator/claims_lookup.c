@@ -58,6 +58,7 @@ static void on_timeout(void *ctx)
     if (l->silent > 0)
         log_limited_key(l->claims->host->log, LOG_WRN, SLICE_LIT("account lookup"),
                         "Account [%s]: fetching jwt timed out", l->search->account);
+    l->search->busy |= l->silent > 0 && l->claims->resolver.kind == OPT_RESOLVER_CACHE;
     account_search_finish(end_lookup(l));
 }
 
@@ -83,6 +84,8 @@ void claims_look_up(struct account_source *s, struct account_search *q)
     *l = (struct claims_lookup){.claims = c, .search = q, .deadline = c->loop->now + wait};
     pending_begin(&c->lookups, &l->pending, slice_str(q->account));
     l->silent = claims_request_jwt(c, slice_str(q->account));
+    /* A cache that reaches no other resolver knows nothing about the account, so its clients retry. */
+    q->busy |= l->silent == 0 && c->resolver.kind == OPT_RESOLVER_CACHE;
     if (l->silent == 0 || !pending_arm(&l->pending, c->loop, l->deadline, on_timeout))
         account_search_finish(end_lookup(l));
 }

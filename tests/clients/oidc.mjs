@@ -91,9 +91,9 @@ async function refuses(peer, text, reason) {
     assert.match(peer.output.slice(from), reason);
 }
 
-function command(args, input = '') {
+function command(args, input = '', env = {}) {
     return new Promise((done) => {
-        const child = execFile(midge, args, (error, out, err) => done({ code: error?.code ?? 0, text: out + err }));
+        const child = execFile(midge, args, { env: { ...process.env, ...env } }, (error, out, err) => done({ code: error?.code ?? 0, text: out + err }));
         child.stdin.on('error', () => {}).end(input);
     });
 }
@@ -256,6 +256,9 @@ const tests = {
         assert.equal((await run('kv', 'add', 'nats-blue')).code, 0);
         assert.match((await run('kv', 'add', 'billing')).text, /Permissions Violation/);
         assert.match((await command(['token', 'check', '-c', peer.config], ada)).text, /Rule 2: +matches\n.*Rule 3: +matches, and adds/);
+        const inFile = { NATS_TOKEN_FILE: file('ada.token', ada) };
+        assert.equal((await command(['token', 'check', '-c', peer.config], '', inFile)).code, 0);
+        assert.equal((await command(['token', 'check', '-c', peer.config], 'piped', inFile)).code, 1);
         const nc = await peer.connect({ token: ada, inboxPrefix: '_INBOX_ada_2El_40example_2Ecom' });
         assert.deepEqual((await userInfo(nc)).permissions.subscribe.allow, ['resp.*', '_INBOX_ada_2El_40example_2Ecom.>']);
         const [{ midge_oidc: why }] = JSON.parse(await page(peer, `connz?auth=1&cid=${nc.info.client_id}`)).connections;

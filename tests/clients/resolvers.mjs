@@ -176,6 +176,14 @@ const deletionOf = (account) => sign(operator, { sub: operator.getPublicKey(), i
 const closeAll = (peers) => Promise.all(peers.map((peer) => peer.close()));
 const verdictBecomes = (account, peer, wanted) => until(wanted, async () => (await account.login(peer)) === wanted);
 
+async function aCacheWithoutAFullResolverIsNoVerdictOnTheUser() {
+    const [full, cache] = await cluster([FULL, 'type: cache']);
+    await verdictBecomes(new Account(), cache, VIOLATION);
+    await full.close();
+    await verdictBecomes(new Account(), cache, TIMEOUT);
+    await cache.close();
+}
+
 async function aCacheLearnsWhatItMissed() {
     const [revoked, deleted, pushed] = [new Account(), new Account(), new Account()];
     const [full, cache] = await cluster([FULL, 'type: cache']);
@@ -300,6 +308,7 @@ expectWarnings({
     anOverloadedAccountServerIsNoVerdictOnTheUser: [/Account fetch failed/, LOGIN_REFUSED],
     anExpiredAccountIsFetchedAgain: [LOGIN_REFUSED],
     noClientSeesItsAccountBeforeItsExporters: [/Account fetch failed/],
+    aCacheWithoutAFullResolverIsNoVerdictOnTheUser: [LOGIN_REFUSED, /Account fetch failed/, /fetching jwt timed out/],
     aCacheLearnsWhatItMissed: [LOGIN_REFUSED, /Account fetch failed/],
     aDeletedAccountStaysDeletedUntilItIsPushed: [/Account fetch failed/, LOGIN_REFUSED],
     aLoginFetchesAgainWhatAnImportHasMissed: [/Account fetch failed/],
@@ -309,6 +318,6 @@ await runAll({
     loginsShareOneFetchAndAccountsAreFetchedSideBySide, anOverloadedAccountServerIsNoVerdictOnTheUser,
     anExpiredAccountIsFetchedAgain, noClientSeesItsAccountBeforeItsExporters, aCacheLearnsWhatItMissed,
     aLookupWaitsForALaterServerThatHasTheAccount, aDeletedAccountStaysDeletedUntilItIsPushed,
-    aLoginFetchesAgainWhatAnImportHasMissed,
+    aLoginFetchesAgainWhatAnImportHasMissed, aCacheWithoutAFullResolverIsNoVerdictOnTheUser,
     aDeletionFromAnotherServerNeedsTheOperatorsSignature, importsOutliveThePushesThatDoNotChangeThem,
 });

@@ -59,6 +59,17 @@ def test_a_file_is_applied_once(p):
     assert '    max_age: "7d"\n' in exported and "history: 5" in exported and "max_msgs:" not in exported
 
 
+def test_a_bucket_has_the_keys_of_its_sources(p):
+    p.serve(JETSTREAM)
+    text = "buckets { eu { }, all { sources: [KV_eu] } }"
+    apply(p, text)
+    p.run("kv", "put", "eu", "k", "v")
+    while p.json("stream", "info", "KV_all")["state"]["messages"] == 0:
+        pass
+    assert p.run("kv", "get", "all", "k", "--raw").strip() == "v"
+    assert "2 unchanged" in apply(p, text) and "2 unchanged" in apply(p, p.run("export"))
+
+
 def test_spellings_mean_the_same(p):
     p.serve(JETSTREAM)
     apply(p, FILE)

@@ -10,6 +10,7 @@ import re
 import signal
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 sys.dont_write_bytecode = True
@@ -113,6 +114,19 @@ def test_a_failed_put_leaves_nothing(p):
     put.stdin.close()
     assert put.wait() == -signal.SIGTERM
     assert stored(p) == 2 and p.run("object", "get", "B", "f", "-O", "-") == "first"
+
+
+def test_a_put_that_outlasts_the_ttl_fails(p):
+    p.serve(JETSTREAM)
+    p.run("object", "add", "B", "--ttl", "1s")
+    put = subprocess.Popen([MIDGE, "object", "put", "B", "--name", "f"], env=p.env, stdin=subprocess.PIPE,
+                           stderr=subprocess.PIPE)
+    put.stdin.write(bytes(MIB))
+    put.stdin.flush()
+    while p.json("stream", "info", "OBJ_B")["state"]["first_seq"] < 2:
+        time.sleep(0.1)
+    error = put.communicate(b"the end")[1].decode()
+    assert put.returncode == REFUSED and "longer than the TTL" in error and stored(p) == 0, error
 
 
 def test_a_late_signal_orphans_no_chunks(p):

@@ -116,5 +116,16 @@ def test_a_token_goes_beside_the_contexts_keys(p):
     assert (login["jwt"], login["auth_token"]) == ("a.b.c", "t") and login["sig"]
 
 
+def test_a_login_in_a_url_replaces_the_contexts_keys(p):
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        p.env.update(NATS_URL=f"127.0.0.1:{listener.getsockname()[1]}", NATS_CONTEXT="c")
+        save(p, "c", user_jwt="a.b.c", user_seed=SEED)
+        p.start("rtt", "-s", f"nats://ada:secret@{p.env['NATS_URL']}", ready=False)
+        with listener.accept()[0] as s, s.makefile("rb") as lines:
+            s.sendall(b'INFO {"nonce":"n"}\r\n')
+            login = json.loads(lines.readline().split(b" ", 1)[1])
+    assert (login["user"], login["pass"]) == ("ada", "secret") and not login.get("jwt") and not login.get("sig")
+
+
 if __name__ == "__main__":
     sys.exit(main(globals()))

@@ -34,6 +34,7 @@ void item_compare(struct item *item, const struct config_kind *kind)
 slice item_wanted(const struct item *item, slice declared)
 {
     slice before = json_get(item->info, "config");
+    declared = item_complete_sources(item, before, declared);
     slice config = item->info.len == 0 ? item_new_config(item, declared) : item_merge(before, declared);
     int64_t age = json_get_int(declared, "max_age");
     if (age > 0 && age < json_get_int(config, "duplicate_window") &&
@@ -53,8 +54,10 @@ static bool is_possible(const struct item *item, const struct config_kind *kind,
 /* A change that someone has made to a field which the file omits would otherwise never show. */
 static void note_kept_fields(const struct item *item, const struct config_kind *kind)
 {
-    const struct config_changes kept =
-        config_compare(kind, item_new_config(item, item->declared), item->wanted);
+    const struct config_changes kept = config_compare(
+        kind,
+        item_new_config(item, item_complete_sources(item, json_get(item->info, "config"), item->declared)),
+        item->wanted);
     for (struct json_walk w = json_walk_of(kept.list); json_next(&w);) {
         slice field = json_get_text(w.value, "field"), value = json_get(w.value, "to");
         if (!slice_eq_str(field, "metadata.midge.pin") &&

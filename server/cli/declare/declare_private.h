@@ -46,6 +46,9 @@ slice item_title(const struct item *);
 struct item item_of_stream(const char *name);
 /* Returns the configuration that the declared fields give a new item. */
 slice item_new_config(const struct item *, slice declared);
+/* Returns `declared` with a transform for each source of a bucket, without which its keys cannot be read. A
+ * source that `before` has without one stays so, because a transform would copy all its messages again. */
+slice item_complete_sources(const struct item *, slice before, slice declared);
 /* Returns the configuration with the declared fields in place of its own. */
 slice item_merge(slice config, slice declared);
 /* Convert between the keys of the file and the API's fields. */

@@ -11,6 +11,8 @@
 
 #include <sys/stat.h>
 
+#define TTL_MIN (CLI_SECOND / 10)
+
 enum { CHUNK = 128 << 10, IN_FLIGHT_BYTES = 2 << 20, IN_FLIGHT_MAX = 256, NUID_LEN = 22, API_SEALED = 10109 };
 
 static struct {
@@ -104,6 +106,23 @@ static void send_chunks(FILE *from, const char *path, size_t chunk, uint64_t tot
     upload.record = json_set(record, "digest", json_of_text(object_digest_end()));
 }
 
+/* A TTL that is shorter than the upload has removed the first chunks. No bucket's TTL is below 100 ms. */
+static void check_chunks_remain(int64_t began)
+{
+    if (cli_now() - began < TTL_MIN)
+        return;
+    slice subject = object_chunk_subject(operand(0), upload.record);
+    slice info =
+        api_optional(api_subject(cli_format("STREAM.INFO.%s", bucket_stream(BUCKET_OBJECTS, operand(0)))),
+                     json_set(SLICE_LIT("{}"), "subjects_filter", json_of_text(subject)));
+    if (json_get_int(info, "config.max_age") > 0 &&
+        json_get_int(json_get_key(json_get(info, "state.subjects"), subject), "") <
+            json_get_int(upload.record, "chunks"))
+        cli_fail(CLI_FAILED,
+                 "the upload took longer than the TTL of bucket %s, which has removed its first chunks",
+                 operand(0));
+}
+
 /* If the reply is lost, the record may be stored. So its chunks are removed only after a refusal. */
 static void send_record(slice name)
 {
@@ -147,8 +166,10 @@ void run_object_put(void)
         "headers", headers));
     upload.inbox = connection_inbox();
     interrupt_undo_with(remove_chunks);
+    const int64_t began = cli_now();
     send_chunks(from, path, (size_t)chunk, S_ISREG(st.st_mode) ? (uint64_t)st.st_size : 0);
     fclose(from);
+    check_chunks_remain(began);
     earlier = object_find(bucket, name); /* Another client may have replaced it meanwhile. */
     send_record(name);
     cli_add_to_failure("the object was stored, but the chunks of the earlier one remain");
