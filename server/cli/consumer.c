@@ -304,6 +304,8 @@ static void run_edit(void)
                                                    pin_expiry(operand(0), before, after));
     if (!config_note_changes(&changes))
         return;
+    if (flag_on("dry-run"))
+        config_check_update(&(struct config_kind){.is_consumer = true}, &changes, named());
     if (flag_on("dry-run") || !question_is_skipped()) {
         const struct risks risks = risks_of(&changes, info);
         if (flag_on("dry-run")) {

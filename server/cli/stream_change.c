@@ -49,6 +49,8 @@ slice stream_update(slice title, slice info, slice after)
     const struct config_changes changes = config_compare(&streams, before, after);
     if (!config_note_changes(&changes))
         return SLICE_EMPTY;
+    if (flag_on("dry-run"))
+        config_check_update(&streams, &changes, title);
     mistakes_of_stream(title, changes.before, changes.after);
     if (flag_on("dry-run") || !question_is_skipped()) {
         const struct risks risks = risks_of_stream(&changes, info);

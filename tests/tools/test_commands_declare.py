@@ -70,6 +70,18 @@ def test_a_bucket_has_the_keys_of_its_sources(p):
     assert "2 unchanged" in apply(p, text) and "2 unchanged" in apply(p, p.run("export"))
 
 
+def test_a_dry_run_fails_where_the_edit_would(p):
+    p.serve(JETSTREAM)
+    apply(p, "streams { S { subjects: [s], consumers { c { } } } }")
+    for command, change in ((["stream", "edit", "S"], {"storage": "memory"}),
+                            (["consumer", "edit", "S", "c"], {"deliver_policy": "new"})):
+        current = p.json(command[0], "info", *command[2:])["config"]
+        (p.dir / "c.json").write_text(json.dumps(current | change))
+        for options in (["--dry-run"], ["-f"]):
+            assert "can not" in p.run(*command, "--config", "c.json", *options, code=1)
+        p.run(*command, "--description", "new", "--dry-run")
+
+
 def test_spellings_mean_the_same(p):
     p.serve(JETSTREAM)
     apply(p, FILE)

@@ -79,6 +79,12 @@ static bool has_failed_attempts(const struct consumer *c, uint64_t seq)
     return redeliveries_of(c, seq) > allowed && remark_on(c, REMARK_DELAYED, seq).a == 0;
 }
 
+static bool awaits_planned_retry(const struct consumer *c, uint64_t seq)
+{
+    return (c->config.backoff.count > 0 || remark_on(c, REMARK_DELAYED, seq).a != 0) &&
+           ack_wait_of(c, seq) >= problem_table[PROBLEM_MESSAGE_STUCK].delay * SEC / 2;
+}
+
 /* The stamps restart the rows' delays whenever the consumer makes progress. */
 static void find_late_acks(const struct consumer *c, struct finding about, const struct finding_sink *sink)
 {
@@ -93,7 +99,8 @@ static void find_late_acks(const struct consumer *c, struct finding about, const
         problem_report(sink, PROBLEM_CONSUMER_STALLED, about, "message %llu is not acknowledged",
                        (unsigned long long)seq);
     about.stamp = seq;
-    if (seq != 0 && redeliveries_of(c, seq) > 0)
+    /* A long backoff, or a long delay that a worker has asked for, is a planned wait. */
+    if (seq != 0 && redeliveries_of(c, seq) > 0 && !awaits_planned_retry(c, seq))
         problem_report(sink, PROBLEM_MESSAGE_STUCK, about, "message %llu was delivered %llu times",
                        (unsigned long long)seq, (unsigned long long)redeliveries_of(c, seq) + 1);
 }

@@ -121,3 +121,13 @@ bool config_note_changes(const struct config_changes *c)
         cli_note("nothing would change");
     return c->count > 0;
 }
+
+void config_check_update(const struct config_kind *kind, const struct config_changes *c, slice title)
+{
+    struct js_failure why = {0};
+    if (config_settled(kind, c->before, &why).len == 0) /* A later server may know more than this command. */
+        return;
+    slice after = config_settled(kind, c->after, &why);
+    if (after.len == 0 || !config_may_become(kind, c->before, after, &why))
+        cli_fail(CLI_FAILED, "%.*s: %s", CLI_S(title), why.text);
+}

@@ -40,6 +40,8 @@ struct config_changes {
 
 /* Compares by meaning: defaults, formatting and the order of sets do not count. */
 struct config_changes config_compare(const struct config_kind *, slice before, slice after);
+/* Ends the command if the server would refuse the update. Only a dry run needs that. */
+void config_check_update(const struct config_kind *, const struct config_changes *, slice title);
 /* Returns an element of that list as a line, such as `max_age: "1h" -> "2h"`. */
 slice config_change_text(slice change);
 /* Returns a value of such an element, in words. */

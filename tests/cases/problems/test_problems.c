@@ -1023,6 +1023,20 @@ static void the_only_replica_loses_messages(void)
     end();
 }
 
+static void a_long_backoff_is_no_problem(void)
+{
+    begin(1);
+    rig.more = "ping_interval: \"3h\"";
+    restart(0);
+    NEED(create("\"storage\":\"file\"") && rig_publish(&rig, 0, 1, 1, 1, 20));
+    add_consumer(EXPLICIT ",\"max_deliver\":5,\"backoff\":[1000000000,7200000000000]");
+    start_idle_worker();
+    rig_run(&rig, 3600 * RIG_SECOND);
+    CU_ASSERT(consumer_info_has("\"num_redelivered\":1"));
+    CU_ASSERT_EQUAL(count_lines("Problem "), 0);
+    end();
+}
+
 static void bounded_streams_are_no_problem(void)
 {
     begin(1);
@@ -1132,6 +1146,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(a_second_attempt_with_progress_is_no_problem),
     UNIT_TEST(the_paused_consumer_of_a_source_is_explained),
     UNIT_TEST(the_only_replica_loses_messages),
+    UNIT_TEST(a_long_backoff_is_no_problem),
     UNIT_TEST(bounded_streams_are_no_problem),
     UNIT_TEST(a_problem_is_silenced_for_one_stream_or_consumer),
     UNIT_TEST(an_offline_server_keeps_its_name_across_restarts),

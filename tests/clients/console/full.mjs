@@ -259,7 +259,10 @@ async function oidc(user) {
         response.setHeader('Content-Security-Policy', 'default-src \'self\''); // Its forms would load a font from elsewhere.
         if (request.url === '/token')
             grants.push(request.headers.origin);
-        handle(request, response);
+        if (request.url === '/token' && grants.length === 2) // The first refresh meets an outage.
+            response.writeHead(503, { 'Access-Control-Allow-Origin': '*' }).end();
+        else
+            handle(request, response);
     };
     provider.lifetime = 15;
     const forms = [];

@@ -18,6 +18,11 @@ const scopeOf = ({ scopes }) => scopes.join(' ') || 'openid';
 /** @type {(issuer: Issuer) => Record<string, string>} the resource indicator of RFC 8707 */
 const resourceOf = ({ resource }) => (resource ? { resource } : {});
 
+/** The pauses before a refresh is repeated after an outage of the issuer. */
+const RETRY_PAUSES_MS = [1000, 2000, 4000, 8000, 15000, 30000, 60000];
+
+class IssuerOutage extends Error {}
+
 /**
  * @param {string} url
  * @param {Record<string, string>} [form] is sent by POST
@@ -29,9 +34,11 @@ async function fetchJson(url, form) {
         ...(form && { method: 'POST', body: new URLSearchParams(form) }),
     };
     const response = await fetch(url, request).catch(() => {
-        throw new Error(`${url} cannot be reached, or does not allow requests from ${location.origin}.`);
+        throw new IssuerOutage(`${url} cannot be reached, or does not allow requests from ${location.origin}.`);
     });
     const reply = parseObject(await response.text());
+    if (response.status >= 500 || response.status === 429)
+        throw new IssuerOutage(`${url} has replied: ${response.status}`);
     if (!response.ok || reply === undefined)
         throw new Error(`${url} has replied: ${reply?.error_description ?? reply?.error ?? response.status}`);
     return reply;
@@ -134,7 +141,16 @@ export async function finishSignIn(issuers) {
     const renew = async () => {
         // Entra needs the scopes again, and other issuers refuse any that they have not granted.
         const scope = grant.scope || scopeOf(issuer);
-        const fresh = await exchange({ grant_type: 'refresh_token', refresh_token: refreshToken, scope });
+        const refresh = () => exchange({ grant_type: 'refresh_token', refresh_token: refreshToken, scope });
+        let attempt = refresh();
+        for (const pause of RETRY_PAUSES_MS) {
+            attempt = attempt.catch(async (error) => {
+                if (!(error instanceof IssuerOutage)) throw error;
+                await new Promise((done) => setTimeout(done, pause));
+                return refresh();
+            });
+        }
+        const fresh = await attempt;
         refreshToken = fresh.refresh_token ?? refreshToken;
         token = tokenOf(issuer, fresh);
     };
