@@ -188,7 +188,7 @@ static void run_command(slice line)
                                      .name = "midge",
                                      .inbox_prefix = "_I",
                                      .api_prefix = "$JS.API",
-                                     .timeout = 5 * CLI_SECOND};
+                                     .timeout = 5 * NS_PER_SECOND};
     while (line.len > 0)
         argv[argc++] = (char *)(uintptr_t)cli_str(cli_split(&line, ' '));
     const struct command *c = arguments_parse(argc, argv, &top, connection_flags);

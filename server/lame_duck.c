@@ -1,9 +1,9 @@
 #include "server/lame_duck.h"
 
+#include "base/duration.h"
 #include "net/conn.h"
 #include <stdlib.h>
 
-#define SECOND   ((int64_t)1000000000)
 #define STEP_MIN ((int64_t)1000000) /* ns; with more clients than that, several are closed at once */
 
 static struct net_loop *first_loop(const struct lame_duck *d)
@@ -85,8 +85,8 @@ static void on_grace_over(void *ctx)
     int64_t clients = ledger_used(&d->host->connections), time = d->duration - d->grace;
     d->interval = time / (clients > 0 ? clients : 1);
     d->per_close = 1;
-    if (d->interval > SECOND)
-        d->interval = SECOND;
+    if (d->interval > NS_PER_SECOND)
+        d->interval = NS_PER_SECOND;
     if (d->interval < STEP_MIN) {
         d->interval = STEP_MIN;
         d->per_close = clients / (time / STEP_MIN) + 1;

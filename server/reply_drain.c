@@ -1,10 +1,11 @@
 #include "server/reply_drain.h"
 
 #include "base/container_of.h"
+#include "base/duration.h"
 #include "client/client.h"
 
 #define POLL_NS      INT64_C(5000000)
-#define DRAIN_MAX_NS INT64_C(1000000000)
+#define DRAIN_MAX_NS NS_PER_SECOND
 
 static void finish(struct reply_drain *d)
 {

@@ -2,6 +2,7 @@
 
 #include "base/arena.h"
 #include "base/container_of.h"
+#include "base/duration.h"
 #include "client/urls.h"
 #include "delivery/import_stream.h"
 #include "delivery/internal_sub.h"
@@ -275,7 +276,7 @@ static void log_banner(struct server *s)
     if (o->config_file.len > 0)
         log_inf(log, "Using configuration file: %.*s (%.*s)", LOG_SLICE(o->config_file),
                 LOG_SLICE(o->digest));
-    jwt_accounts_log_operators(o, log, env_wall_ns(s->config.env) / INT64_C(1000000000));
+    jwt_accounts_log_operators(o, log, env_wall_ns(s->config.env) / NS_PER_SECOND);
     if (o->max_payload > 8 * 1024 * 1024)
         log_wrn(log,
                 "Maximum payloads over 8.00 MB are generally discouraged and could lead to poor performance");

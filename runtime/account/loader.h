@@ -12,6 +12,7 @@
 #define ACCOUNT_LOADER_H
 
 #include "account/accounts.h"
+#include "base/duration.h"
 #include "net/loop.h"
 #include <midge/nkeys.h>
 
@@ -58,7 +59,7 @@ static inline bool accounts_fetch(const struct accounts_ref *ref, slice name, st
 /* Returns the account if it is loaded. Otherwise starts loading it in the background and returns NULL.
  * Repeated calls are cheap; they are also what retries a failed load, after a growing pause. A caller that
  * depends on the account therefore calls again every ACCOUNTS_RETRY_NS. */
-#define ACCOUNTS_RETRY_NS INT64_C(1000000000)
+#define ACCOUNTS_RETRY_NS NS_PER_SECOND
 static inline struct account *accounts_lookup(const struct accounts_ref *ref, slice name)
 {
     struct account *a = accounts_find(accounts_now(ref), name);

@@ -2,13 +2,12 @@
 
 #include "account/callout.h"
 #include "account/reply_prefix.h"
+#include "base/duration.h"
 #include "identity/trust.h"
 
 #include <errno.h>
 #include <midge/subject.h>
 #include <stdlib.h>
-
-#define SECOND INT64_C(1000000000)
 
 struct principal_login {
     struct login login;
@@ -152,7 +151,7 @@ bool principal_take_free_ack(struct principal *p, struct outbox *o, slice subjec
 
 bool principal_finish_input(struct principal *p, struct net_conn *c)
 {
-    if (!rate_gate_held_since(p->rate, c->loop->now - SECOND) || !env_pipe_peer_closed(c->pipe))
+    if (!rate_gate_held_since(p->rate, c->loop->now - NS_PER_SECOND) || !env_pipe_peer_closed(c->pipe))
         return false;
     rate_gate_grant_credit(p->rate);
     net_conn_end_pause(c);
@@ -204,11 +203,12 @@ static void on_last_second(void *ctx)
 /* The expiry is Unix time, but the timer is monotonic: a wall clock that jumps later does not move it. */
 static bool arm(struct principal_login *l, struct net_loop *loop, struct env *env)
 {
-    if (l->login.expires == 0 || l->login.expires > INT64_MAX / (2 * SECOND))
+    if (l->login.expires == 0 || l->login.expires > INT64_MAX / (2 * NS_PER_SECOND))
         return true; /* never, or not in the lifetime of this process */
-    int64_t left = l->login.expires * SECOND - env_wall_ns(env);
+    int64_t left = l->login.expires * NS_PER_SECOND - env_wall_ns(env);
     l->ends_at = loop->now + (left > 0 ? left : 0);
-    return net_arm(loop, &l->expiry, left > SECOND ? l->ends_at - SECOND : loop->now, on_last_second, l);
+    return net_arm(loop, &l->expiry, left > NS_PER_SECOND ? l->ends_at - NS_PER_SECOND : loop->now,
+                   on_last_second, l);
 }
 
 bool principal_begin_login(struct principal *p, struct net_conn *c, struct env *env, struct login *login,

@@ -1,9 +1,10 @@
 #include "account/rate.h"
 
+#include "base/duration.h"
+
 #include <assert.h>
 #include <stdlib.h>
 
-#define NS_PER_SECOND INT64_C(1000000000)
 /* A timer fires a little late. With a shorter burst than this, that delay would lower the rate. */
 #define BURST_MIN_NS (NS_PER_SECOND / 50)
 #define BURST_MAX_NS (INT64_MAX / 8)

@@ -1,9 +1,11 @@
 /* allow_responses: the reply subjects that deliveries opened to a connection. */
 #include "account/permissions_private.h"
 
+#include "base/duration.h"
+
 #include <stdlib.h>
 
-#define PRUNE_EVERY_NS INT64_C(1000000000)
+#define PRUNE_EVERY_NS NS_PER_SECOND
 
 /* One open reply. In the table and in the list by age. */
 struct permissions_reply {

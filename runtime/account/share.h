@@ -14,6 +14,7 @@
 #define ACCOUNT_SHARE_H
 
 #include "account/mapping.h"
+#include "base/duration.h"
 #include "base/epoch.h"
 #include <midge/slice.h>
 
@@ -21,7 +22,7 @@ struct account;
 struct account_config;
 struct transform;
 
-#define SHARE_THRESHOLD_NS (INT64_C(120) * 1000000000) /* default time for an answer */
+#define SHARE_THRESHOLD_NS (120 * NS_PER_SECOND) /* default time for an answer */
 
 enum share_response {
     SHARE_SINGLETON, /* one answer */

@@ -6,11 +6,13 @@
 #ifndef BASE_ACK_WINDOW_H
 #define BASE_ACK_WINDOW_H
 
+#include "base/duration.h"
+
 #include <stdint.h>
 
 /* Small enough that hundreds of transfers can begin on one narrow link. */
 #define ACK_WINDOW_MIN    (INT64_C(16) << 10)
-#define ACK_WINDOW_PERIOD INT64_C(1000000000)
+#define ACK_WINDOW_PERIOD NS_PER_SECOND
 
 struct ack_window {
     int64_t since;         /* the start of the current period */

@@ -5,6 +5,8 @@
 #include "base/blocking.h"
 #include "base/log_queue_private.h"
 #include "base/log_repeats_private.h"
+
+#include "base/duration.h"
 #include <errno.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -12,8 +14,6 @@
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
-
-#define NS_PER_S INT64_C(1000000000)
 
 enum { LIMITED_SLOTS = 256, FATAL_WAIT_MS = 2000 };
 
@@ -50,8 +50,8 @@ static const char *const level_colours[] = {"32", "0;93", "31", "31", "36", "33"
 /* "YYYY/MM/DD HH:MM:SS.uuuuuu " */
 static size_t put_time(char *buf, size_t room, const struct log_line *line)
 {
-    time_t secs = (time_t)(line->wall_ns / NS_PER_S);
-    int64_t micros = line->wall_ns % NS_PER_S / 1000;
+    time_t secs = (time_t)(line->wall_ns / NS_PER_SECOND);
+    int64_t micros = line->wall_ns % NS_PER_SECOND / 1000;
     struct tm tm;
     if (line->format.utc)
         gmtime_r(&secs, &tm);
@@ -65,7 +65,7 @@ static size_t put_time(char *buf, size_t room, const struct log_line *line)
 void log_bare(struct env *env, const char *text)
 {
     char when[32];
-    time_t secs = (time_t)(env_wall_ns(env) / NS_PER_S);
+    time_t secs = (time_t)(env_wall_ns(env) / NS_PER_SECOND);
     struct tm tm;
     localtime_r(&secs, &tm);
     strftime(when, sizeof when, "%Y/%m/%d %H:%M:%S", &tm);
@@ -387,7 +387,7 @@ bool log_report_repeats(struct log *l, bool all)
         if (!due)
             return pending;
         const struct log_names names = repeat_names(&r);
-        int64_t seconds = r.last > r.since ? (r.last - r.since + NS_PER_S - 1) / NS_PER_S : 1;
+        int64_t seconds = r.last > r.since ? (r.last - r.since + NS_PER_SECOND - 1) / NS_PER_SECOND : 1;
         memcpy(text, r.text, r.len);
         int n =
             snprintf(text + r.len, sizeof text - r.len, " (%llu more %s in %lld s)",
@@ -509,7 +509,7 @@ static bool limited_pass(struct log *l, slice key)
     int64_t now = env_mono_ns(i->env);
     pthread_mutex_lock(&i->lock);
     struct limited *slot = &i->limited[hash % LIMITED_SLOTS];
-    bool pass = slot->hash != hash || now - slot->mono_ns >= NS_PER_S;
+    bool pass = slot->hash != hash || now - slot->mono_ns >= NS_PER_SECOND;
     if (pass)
         *slot = (struct limited){hash, now};
     pthread_mutex_unlock(&i->lock);

@@ -2,6 +2,8 @@
 #ifndef BASE_LOG_BUDGET_H
 #define BASE_LOG_BUDGET_H
 
+#include "base/duration.h"
+
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -15,7 +17,7 @@ struct log_budget {
  */
 static inline bool log_budget_take(struct log_budget *b, int64_t now, int64_t burst, int64_t per_second)
 {
-    int64_t cost = INT64_C(1000000000) / per_second, old = atomic_load(&b->full_at), next;
+    int64_t cost = NS_PER_SECOND / per_second, old = atomic_load(&b->full_at), next;
     do {
         next = (old > now ? old : now) + cost;
         if (next - now > burst * cost)

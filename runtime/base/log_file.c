@@ -4,6 +4,8 @@
 #include "base/log_sink_private.h"
 #include "base/open_directory.h"
 
+#include "base/duration.h"
+
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -14,8 +16,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define NS_PER_S INT64_C(1000000000)
-#define CRLF     SLICE_LIT("\r\n")
+#define CRLF SLICE_LIT("\r\n")
 
 enum { STAMP_LEN = sizeof ".2026.11.24.02.24.18.326632781" - 1 };
 
@@ -146,11 +147,11 @@ static void purge(struct file_sink *f, const struct log_line *cause)
 static void backup_name(const struct file_sink *f, int64_t wall_ns, char *out, size_t room)
 {
     char stamp[32];
-    time_t secs = (time_t)(wall_ns / NS_PER_S);
+    time_t secs = (time_t)(wall_ns / NS_PER_SECOND);
     struct tm tm;
     localtime_r(&secs, &tm);
     strftime(stamp, sizeof stamp, "%Y.%m.%d.%H.%M.%S", &tm);
-    snprintf(out, room, "%s.%s.%09" PRId64, f->path, stamp, wall_ns % NS_PER_S);
+    snprintf(out, room, "%s.%s.%09" PRId64, f->path, stamp, wall_ns % NS_PER_SECOND);
 }
 
 /* On failure the live file goes on under its name and the limit doubles, so that the next try is far away. */

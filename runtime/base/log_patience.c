@@ -1,5 +1,7 @@
 #include "base/log_patience.h"
 
+#include "base/duration.h"
+
 #include <stdio.h>
 #include <time.h>
 
@@ -9,7 +11,7 @@ int64_t log_patience_now(void)
 {
     struct timespec t;
     clock_gettime(CLOCK_MONOTONIC, &t);
-    return t.tv_sec * INT64_C(1000000000) + t.tv_nsec;
+    return t.tv_sec * NS_PER_SECOND + t.tv_nsec;
 }
 
 static bool is_muted(const struct log_patience *p, const struct log_line *line)

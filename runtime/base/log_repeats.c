@@ -1,7 +1,9 @@
 #include "base/log_repeats_private.h"
 
-#define FORGET_NS      INT64_C(15000000000) /* Many probes come every 10 seconds. */
-#define FIRST_COUNT_NS INT64_C(10000000000)
+#include "base/duration.h"
+
+#define FORGET_NS      (15 * NS_PER_SECOND) /* Many probes come every 10 seconds. */
+#define FIRST_COUNT_NS (10 * NS_PER_SECOND)
 #define LATER_COUNT_NS INT64_C(60000000000)
 
 static unsigned free_lines(enum log_level level)

@@ -10,6 +10,8 @@
 #include "base/log_patience.h"
 #include "base/time_text.h"
 #include "base/url.h"
+
+#include "base/duration.h"
 #include <errno.h>
 #include <netdb.h>
 #include <stdio.h>
@@ -18,7 +20,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#define NS_PER_S INT64_C(1000000000)
 enum {
     FACILITY_DAEMON = 3 << 3,
     HOST_MAX = 256,
@@ -124,7 +125,7 @@ static int severity(enum log_level level)
 static slice syslog_prefix(const struct syslog_sink *s, const struct log_line *line, char *buf, size_t room)
 {
     char when[TIME_TEXT_MAX];
-    time_t secs = (time_t)(line->wall_ns / NS_PER_S);
+    time_t secs = (time_t)(line->wall_ns / NS_PER_SECOND);
     struct tm tm;
     localtime_r(&secs, &tm);
     int pid = (int)getpid(), n;

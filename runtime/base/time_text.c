@@ -1,8 +1,7 @@
 #include "base/time_text.h"
 
+#include "base/duration.h"
 #include "codec/sink.h"
-
-#define NS_PER_S 1000000000
 
 /* Writes a number below 10,000. strftime and snprintf take ten times as long, and each connection and each
  * direct get has such texts. */
@@ -59,10 +58,10 @@ slice time_text_tm(const struct tm *tm, int32_t nanos, char buf[TIME_TEXT_MAX])
 
 static slice text_in(struct tm *zone(const time_t *, struct tm *), int64_t ns, char buf[TIME_TEXT_MAX])
 {
-    int64_t rest = ns % NS_PER_S;
-    time_t seconds = (time_t)(ns / NS_PER_S);
+    int64_t rest = ns % NS_PER_SECOND;
+    time_t seconds = (time_t)(ns / NS_PER_SECOND);
     if (rest < 0) {
-        rest += NS_PER_S;
+        rest += NS_PER_SECOND;
         seconds--;
     }
     struct tm tm;
@@ -120,7 +119,7 @@ slice time_text_local(int64_t ns, char buf[TIME_TEXT_MAX])
 
 slice time_text_http(int64_t ns, char buf[TIME_TEXT_MAX])
 {
-    time_t seconds = (time_t)(ns / NS_PER_S);
+    time_t seconds = (time_t)(ns / NS_PER_SECOND);
     struct tm tm;
     size_t len = strftime(buf, TIME_TEXT_MAX, "%a, %d %b %Y %H:%M:%S GMT", gmtime_r(&seconds, &tm));
     buf[len] = '\0';

@@ -1,6 +1,7 @@
 #include "client/client_private.h"
 #include "client/closed.h"
 
+#include "base/duration.h"
 #include "client/log_peers.h"
 #include "net/addr.h"
 #include "websocket/websocket.h"
@@ -13,8 +14,8 @@
 #include <stdlib.h>
 
 #define ERR_LINE_MAX       (2 * CLIENT_QUOTE_MAX + 256)
-#define CONNECT_TIMEOUT_NS (90 * INT64_C(1000000000))
-#define LINGER_NS          ((int64_t)1000000000) /* how long a closing connection may take its last bytes */
+#define CONNECT_TIMEOUT_NS (90 * NS_PER_SECOND)
+#define LINGER_NS          NS_PER_SECOND /* how long a closing connection may take its last bytes */
 #define LINE_START         4096
 
 /* ---- per loop ---- */

@@ -4,6 +4,8 @@
 #include "client/client_attempt.h"
 #include "client/client_view.h"
 
+#include "base/duration.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -78,7 +80,7 @@ void client_fill_request(struct client *c, struct auth_request *req)
     req->proxy_sig = o.proxy_sig;
     req->jwt = o.jwt;
     req->address = c->ip;
-    req->now = env_wall_ns(c->host->env) / INT64_C(1000000000);
+    req->now = env_wall_ns(c->host->env) / NS_PER_SECOND;
     if (req->seed == 0) /* not when it is filled again */
         env_random(c->host->env, &req->seed, sizeof req->seed);
     if (c->proxy != NULL)

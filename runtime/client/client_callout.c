@@ -14,6 +14,8 @@
 #include "identity/nkey.h"
 #include "identity/xkey.h"
 
+#include "base/duration.h"
+
 #include <errno.h>
 #include <midge/base64.h>
 #include <stdio.h>
@@ -483,7 +485,7 @@ bool client_callout_begin(const struct callout_guest *g, const struct callout_co
                           client_callout_done done, void *ctx)
 {
     struct client_host *h = g->host;
-    int64_t timeout = client_settings(h)->auth_timeout, now = env_wall_ns(h->env) / INT64_C(1000000000);
+    int64_t timeout = client_settings(h)->auth_timeout, now = env_wall_ns(h->env) / NS_PER_SECOND;
     if (atomic_fetch_add(&h->callouts, 1) >= CALLOUTS_MAX || has_its_share(g, config->account)) {
         atomic_fetch_sub(&h->callouts, 1);
         log_limited_key(h->log, LOG_WRN, SLICE_LIT("callout"), "Too many authorization callouts at once");
@@ -514,7 +516,7 @@ bool client_callout_begin(const struct callout_guest *g, const struct callout_co
     q->head = (struct jwt_head){.audience = SLICE_LIT("nats-authorization-request"),
                                 .subject = q->config->issuer,
                                 .issued = now,
-                                .expires = now + (timeout + INT64_C(999999999)) / INT64_C(1000000000)};
+                                .expires = now + (timeout + INT64_C(999999999)) / NS_PER_SECOND};
     put_claims(q, g);
     const struct env_job job = {.work = make_request, .done = request_made, .ctx = q};
     if (net_arm(q->loop, &q->timer, q->loop->now + timeout, on_timeout, q) && env_job(q->loop->el, &job) >= 0)

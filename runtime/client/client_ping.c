@@ -1,8 +1,9 @@
 #include "client/client_private.h"
 
-#define SECOND         ((int64_t)1000000000)
-#define FIRST_PING_MAX (2 * SECOND)
-#define RTT_REFRESH    (3600 * SECOND)
+#include "base/duration.h"
+
+#define FIRST_PING_MAX (2 * NS_PER_SECOND)
+#define RTT_REFRESH    (3600 * NS_PER_SECOND)
 
 static const slice ping_line = {(const uint8_t *)"PING\r\n", 6};
 static const slice pong_line = {(const uint8_t *)"PONG\r\n", 6};
@@ -51,7 +52,7 @@ static void on_ping_timer(void *ctx)
         c->pings_out = 0; /* its PONGs wait behind the messages that the server does not read yet */
     } else if (is_lively(c, client_ping_interval(c))) {
         client_log(c, LOG_DBG, "Delaying PING due to remote client data or ping %llds ago",
-                   (long long)((c->conn.loop->now - c->last_active) / SECOND));
+                   (long long)((c->conn.loop->now - c->last_active) / NS_PER_SECOND));
     } else if (c->pings_out + 1 > s->ping_max) {
         client_log(c, LOG_DBG, "Stale Client Connection - Closing");
         counter_add(&client_loop(c)->counters.stale, 1);

@@ -7,6 +7,8 @@
 #include "delivery/run.h"
 #include "delivery/stream_reads.h"
 
+#include "base/duration.h"
+
 #include <midge/subject.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -133,7 +135,7 @@ bool client_within_rate(struct client *c, uint32_t size)
 bool client_flush_backlog(struct client *c)
 {
     int64_t now = c->conn.loop->now;
-    if (!rate_gate_held_since(c->principal.rate, now - INT64_C(1000000000)))
+    if (!rate_gate_held_since(c->principal.rate, now - NS_PER_SECOND))
         return false;
     rate_gate_lift(c->principal.rate, now);
     net_conn_end_pause(&c->conn);

@@ -4,6 +4,8 @@
 #include "client/client_view.h"
 #include "client/urls.h"
 
+#include "base/duration.h"
+
 static void tell(const struct origin_client *who, struct client_info *out)
 {
     const struct client *c = CONTAINER_OF(who, struct client, who);
@@ -27,8 +29,8 @@ static void tell(const struct origin_client *who, struct client_info *out)
     const struct login *login = client_login_of(c);
     const struct login *timed = login != NULL ? login : principal_oidc_login(&c->principal);
     if (timed != NULL && timed->expires > 0) {
-        int64_t left = timed->expires - env_wall_ns(c->host->env) / INT64_C(1000000000);
-        out->stays = left < INT64_MAX / INT64_C(1000000000) ? left * INT64_C(1000000000) : INT64_MAX;
+        int64_t left = timed->expires - env_wall_ns(c->host->env) / NS_PER_SECOND;
+        out->stays = left < INT64_MAX / NS_PER_SECOND ? left * NS_PER_SECOND : INT64_MAX;
     }
     if (login != NULL && !login->called_out) {
         bool hidden = client_settings(c->host)->hardening.hide_bearer_jwts && login->bearer;

@@ -1,10 +1,11 @@
 #include "client/client_private.h"
 
+#include "base/duration.h"
+
 #include <stdlib.h>
 
 #define SNIFF_BYTES          6 /* Go waits for that many before it looks at the first */
 #define TLS_HANDSHAKE_RECORD 0x16
-#define SECOND               ((int64_t)1000000000)
 
 /* The order of a new connection (section 1.2): INFO, max_connections, the PROXY header, TLS, timers. With
  * "TLS first" INFO comes last. */
@@ -39,7 +40,7 @@ static bool within_rate(struct client *c)
     if (limit == 0)
         return true;
     int64_t now = c->conn.loop->now, start = atomic_load(&h->tls_window_start);
-    if (start == 0 || now - start >= SECOND) {
+    if (start == 0 || now - start >= NS_PER_SECOND) {
         if (atomic_compare_exchange_strong(&h->tls_window_start, &start, now)) {
             atomic_store(&h->tls_window_count, 0);
         }
@@ -47,7 +48,7 @@ static bool within_rate(struct client *c)
     if (atomic_fetch_add(&h->tls_window_count, 1) < limit)
         return true;
     if (atomic_fetch_add(&h->tls_rejected, 1) == 0)
-        net_arm(c->conn.loop, &client_loop(c)->rate_timer, atomic_load(&h->tls_window_start) + SECOND,
+        net_arm(c->conn.loop, &client_loop(c)->rate_timer, atomic_load(&h->tls_window_start) + NS_PER_SECOND,
                 tell_rejected, client_loop(c));
     return false;
 }

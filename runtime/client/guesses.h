@@ -8,6 +8,7 @@
 #ifndef CLIENT_GUESSES_H
 #define CLIENT_GUESSES_H
 
+#include "base/duration.h"
 #include "base/hash.h"
 #include "base/log_budget.h"
 
@@ -31,7 +32,7 @@ static inline void guesses_add(struct guesses *g, const char *address, slice use
 
 static inline bool guesses_must_wait(struct guesses *g, const char *address, slice user, int64_t now)
 {
-    return atomic_load(&guesses_slot(g, address, user)->full_at) - now > GUESSES_FREE * INT64_C(1000000000);
+    return atomic_load(&guesses_slot(g, address, user)->full_at) - now > GUESSES_FREE * NS_PER_SECOND;
 }
 
 #endif

@@ -1,12 +1,13 @@
 #include "client/log_summary.h"
 
+#include "base/duration.h"
 #include "base/log_repeats.h"
 #include "client/client_private.h"
 #include "client/log_peers.h"
 
 #include <stdio.h>
 
-#define PERIOD_NS INT64_C(1000000000)
+#define PERIOD_NS NS_PER_SECOND
 
 static void report(struct client_host *h)
 {

@@ -1,11 +1,11 @@
 #include "client/login_queue.h"
 
+#include "base/duration.h"
 #include "client/guesses.h"
 
-#define SECOND      INT64_C(1000000000)
-#define RETRY_NS    (SECOND / 100) /* after the job pool was full */
-#define IN_ORDER_NS SECOND
-#define VERIFIED_NS (60 * SECOND)
+#define RETRY_NS    (NS_PER_SECOND / 100) /* after the job pool was full */
+#define IN_ORDER_NS NS_PER_SECOND
+#define VERIFIED_NS (60 * NS_PER_SECOND)
 #define RUNNING_MAX 4 /* as many as the job pool has threads */
 
 static void unlink_entry(struct login_queue *q, struct login_lane *lane, struct login_entry *e)

@@ -11,9 +11,10 @@
 #define CLIENT_LOGIN_QUEUE_H
 
 #include "account/auth.h"
+#include "base/duration.h"
 #include "net/loop.h"
 
-#define LOGIN_WAIT_MAX_NS (30 * INT64_C(1000000000))
+#define LOGIN_WAIT_MAX_NS (30 * NS_PER_SECOND)
 
 enum {
     LOGIN_LANES = 256,   /* accounts share a lane if their auth_tenant is equal modulo this */

@@ -3,6 +3,7 @@
 #include "delivery/import_private.h"
 
 #include "base/container_of.h"
+#include "base/duration.h"
 
 #include <sodium.h>
 #include <stdlib.h>
@@ -247,7 +248,7 @@ void imports_end(struct imports *im, struct epoch_reader *r)
 
 /* ---- what is due ---- */
 
-#define UNWANTED_SYSTEM_NS INT64_C(10000000000)
+#define UNWANTED_SYSTEM_NS (10 * NS_PER_SECOND)
 
 static bool is_wanted(void *ctx, const struct answer *a)
 {

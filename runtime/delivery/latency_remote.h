@@ -8,11 +8,12 @@
 #ifndef DELIVERY_LATENCY_REMOTE_H
 #define DELIVERY_LATENCY_REMOTE_H
 
+#include "base/duration.h"
 #include "delivery/latency_metric.h"
 
-#define LATENCY_REMOTE_SUBJECT   "$SYS.LATENCY.M2."          /* and the hash of the requestor's server */
-#define LATENCY_REMOTE_TTL       (120 * INT64_C(1000000000)) /* ns */
-#define LATENCY_REMOTE_MAX_BYTES ((size_t)64 << 20)          /* bytes */
+#define LATENCY_REMOTE_SUBJECT   "$SYS.LATENCY.M2."    /* and the hash of the requestor's server */
+#define LATENCY_REMOTE_TTL       (120 * NS_PER_SECOND) /* ns */
+#define LATENCY_REMOTE_MAX_BYTES ((size_t)64 << 20)    /* bytes */
 
 /* ---- the responder's server ---- */
 

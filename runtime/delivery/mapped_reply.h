@@ -9,6 +9,7 @@
 #ifndef DELIVERY_MAPPED_REPLY_H
 #define DELIVERY_MAPPED_REPLY_H
 
+#include "base/duration.h"
 #include "delivery/delivery.h"
 
 #define MAPPED_REPLY_PREFIX "_GR_."
@@ -27,7 +28,7 @@ static inline bool is_mapped_reply(slice subject)
            slice_starts(subject, SLICE_LIT(MAPPED_REPLY_PREFIX));
 }
 
-#define REPLY_MAP_TTL (2 * INT64_C(1000000000)) /* ns */
+#define REPLY_MAP_TTL (2 * NS_PER_SECOND) /* ns */
 #define REPLY_MAP_MAX_BYTES \
     ((size_t)256 << 20) /* bytes; a response without a mapping is routed by interest */
 

@@ -1,14 +1,13 @@
 #include "fabric/gateway/gateway_hooks.h"
 #include "fabric/leaf/leaf_hooks.h"
 
+#include "base/duration.h"
 #include "client/urls.h"
 #include "codec/bytes.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-#define SECOND INT64_C(1000000000)
 
 /* ---- the name of the cluster ---- */
 

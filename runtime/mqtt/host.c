@@ -7,10 +7,10 @@
 
 #include <stdlib.h>
 
-#define END_TIMEOUT       (2 * MQTT_SECOND)
-#define END_TIMEOUT_ALONE (5 * MQTT_SECOND) /* Only a slow disk can be the cause then. */
-#define END_POLL          (MQTT_SECOND / 500)
-#define END_POLL_MAX      (MQTT_SECOND / 10)
+#define END_TIMEOUT       (2 * NS_PER_SECOND)
+#define END_TIMEOUT_ALONE (5 * NS_PER_SECOND) /* Only a slow disk can be the cause then. */
+#define END_POLL          (NS_PER_SECOND / 500)
+#define END_POLL_MAX      (NS_PER_SECOND / 10)
 
 static void on_wants_renewed(struct mqtt_account *a)
 {
@@ -107,7 +107,7 @@ static void discover(void *ctx)
         mqtt_account_discover(h, l, a);
     if (a == NULL)
         h->discovered = 0;
-    net_arm(l, &h->discovery, l->now + MQTT_SECOND, discover, h);
+    net_arm(l, &h->discovery, l->now + NS_PER_SECOND, discover, h);
 }
 
 void mqtt_host_start(struct mqtt_host *h)

@@ -1,11 +1,12 @@
 #include "net/memory_watch.h"
 
+#include "base/duration.h"
 #include "base/log.h"
 #include "base/memory_budget.h"
 #include "net/conn.h"
 #include "net/walk.h"
 
-#define PERIOD_NS         INT64_C(1000000000)
+#define PERIOD_NS         NS_PER_SECOND
 #define PRESSED_PERIOD_NS (PERIOD_NS / 10)
 
 static struct memory_budget *budget_of(const struct memory_watch *w)

@@ -2,6 +2,8 @@
 #include "net/tls_dial.h"
 #include "net/tls_private.h"
 
+#include "base/duration.h"
+
 #include <assert.h>
 #include <errno.h>
 #include <openssl/err.h>
@@ -143,7 +145,7 @@ static struct net_tls *session_new(struct net_conn *c, struct net_tls_context *c
 /* Counts an accepted handshake in the second of `now`, unless that second has had its share. */
 static bool within_rate(struct net_tls_context *ctx, int64_t now)
 {
-    uint64_t second = (uint32_t)(now / INT64_C(1000000000)), old = atomic_load(&ctx->window), next;
+    uint64_t second = (uint32_t)(now / NS_PER_SECOND), old = atomic_load(&ctx->window), next;
     do {
         next = old >> 32 >= second ? old + 1 : second << 32 | 1;
         if ((uint32_t)next > ctx->rate_limit)

@@ -4,10 +4,10 @@
  */
 #include "net/tls_private.h"
 
+#include "base/duration.h"
+
 #include <string.h>
 #include <time.h>
-
-#define NS_PER_S INT64_C(1000000000)
 
 /* Seconds of Unix time. `until` is the first one in which a certificate has expired. */
 struct validity {
@@ -60,7 +60,7 @@ static SSL_TICKET_RETURN on_ticket(SSL *ssl, SSL_SESSION *session, const unsigne
     (void)key_name_len;
     (void)arg;
     if ((status != SSL_TICKET_SUCCESS && status != SSL_TICKET_SUCCESS_RENEW) ||
-        !is_valid(session, env_wall_ns(t->transport.env) / NS_PER_S))
+        !is_valid(session, env_wall_ns(t->transport.env) / NS_PER_SECOND))
         return SSL_TICKET_RETURN_IGNORE_RENEW;
     return status == SSL_TICKET_SUCCESS ? SSL_TICKET_RETURN_USE : SSL_TICKET_RETURN_USE_RENEW;
 }

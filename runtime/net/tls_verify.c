@@ -1,5 +1,6 @@
 #include "net/tls_verify.h"
 
+#include "base/duration.h"
 #include "base/time_text.h"
 #include "net/pem.h"
 #include "net/tls_private.h"
@@ -17,14 +18,12 @@
 #include <sys/stat.h>
 #include <time.h>
 
-#define NS_PER_S INT64_C(1000000000)
-
 /* ---- the reason, as a sentence ---- */
 
 /* ", current time A is after B" for the certificate at fault. */
 static void add_time(struct net_tls *t, const X509 *cert, bool expired, BIO *out)
 {
-    time_t seconds = (time_t)(env_wall_ns(t->transport.env) / NS_PER_S);
+    time_t seconds = (time_t)(env_wall_ns(t->transport.env) / NS_PER_SECOND);
     struct tm now, limit = {0};
     char now_text[TIME_TEXT_MAX], limit_text[TIME_TEXT_MAX];
     if (cert == NULL || gmtime_r(&seconds, &now) == NULL ||
@@ -362,7 +361,7 @@ bool tls_verify_peer(struct net_tls *t, X509_STORE_CTX *store)
 {
     X509_VERIFY_PARAM *param = X509_STORE_CTX_get0_param(store);
     X509_VERIFY_PARAM_set_purpose(param, X509_PURPOSE_ANY);
-    X509_VERIFY_PARAM_set_time(param, (time_t)(env_wall_ns(t->transport.env) / NS_PER_S));
+    X509_VERIFY_PARAM_set_time(param, (time_t)(env_wall_ns(t->transport.env) / NS_PER_SECOND));
     int error = X509_STORE_CTX_set_app_data(store, t) == 1 ? judge_peer(store, t) : X509_V_ERR_OUT_OF_MEM;
     bool later = t->ctx->judge.staples && t->server != NULL; /* when its answer has come, too */
     if (error == X509_V_OK && (later || tls_judge_ask(t, X509_STORE_CTX_get0_chain(store), SLICE_EMPTY)))

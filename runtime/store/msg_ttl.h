@@ -2,6 +2,8 @@
 #ifndef STORE_MSG_TTL_H
 #define STORE_MSG_TTL_H
 
+#include "base/duration.h"
+
 #include <midge/slice.h>
 
 #define MSG_TTL_INVALID INT64_MIN
@@ -28,7 +30,7 @@ static inline int64_t time_after(int64_t ts, int64_t ns)
 static inline int64_t msg_expires(int64_t ts, int64_t ttl_s)
 {
     int64_t ns;
-    return __builtin_mul_overflow(ttl_s, INT64_C(1000000000), &ns) ? INT64_MAX : time_after(ts, ns);
+    return __builtin_mul_overflow(ttl_s, NS_PER_SECOND, &ns) ? INT64_MAX : time_after(ts, ns);
 }
 
 /* The message is a schedule: it has a Nats-Schedule, whatever that says. */

@@ -5,8 +5,8 @@
 
 #include "base/turn_work.h"
 
-#define KEPT      (30 * TIER_SECOND)
-#define ABANDONED (2 * TIER_SECOND) /* without a call */
+#define KEPT      (30 * NS_PER_SECOND)
+#define ABANDONED (2 * NS_PER_SECOND) /* without a call */
 
 enum { SUBJECTS_MAX = 500000 }; /* in all censuses of a stream */
 

@@ -11,10 +11,10 @@
 #define PAGES (UINT32_MAX - 1)
 /* How long an unused part stays: usually, when the server's budget is exceeded, and after a reader has left
  * it. */
-#define IDLE       (5 * TIER_SECOND)
+#define IDLE       (5 * NS_PER_SECOND)
 #define IDLE_TIGHT (250 * TIER_MS)
 #define IDLE_READ  (10 * TIER_MS)
-#define LOAD_KEPT  (15 * TIER_SECOND) /* after the last reader has asked for a load that fails */
+#define LOAD_KEPT  (15 * NS_PER_SECOND) /* after the last reader has asked for a load that fails */
 #define SLOT_PAUSE (20 * TIER_MS)
 
 enum { LOADS_MAX = 16, READ_AHEAD = 6, STALE_LOADS = 4, COPIES_MAX = 64 << 20 };
@@ -626,7 +626,7 @@ static void refresh_stale(struct tier *t)
             continue;
         left--;
         if (tier_want_index(t, m->segments[i]) != STORE_AGAIN)
-            tier_turn_in(t, TIER_SECOND);
+            tier_turn_in(t, NS_PER_SECOND);
     }
 }
 

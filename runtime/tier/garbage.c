@@ -9,8 +9,8 @@
  * original of a clone can object (claim.h). */
 #include "tier/tier_private.h"
 
-#define FORGET_TOGETHER (30 * TIER_SECOND)
-#define LOOK_AGAIN      (3 * TIER_SECOND) /* The bucket may fill, or a reload may shorten the grace period. */
+#define FORGET_TOGETHER (30 * NS_PER_SECOND)
+#define LOOK_AGAIN      (3 * NS_PER_SECOND) /* The bucket may fill, or a reload may shorten the grace period. */
 
 enum { BATCH = 64, DELETIONS = 2 };
 

@@ -2,8 +2,8 @@
  * leader needs nothing from the old one, and a lost proposal is simply made again. */
 #include "tier/tier_private.h"
 
-#define CHECKPOINT_LATEST (10 * TIER_SECOND)
-#define INSPECTION_VALID  (10 * TIER_SECOND)
+#define CHECKPOINT_LATEST (10 * NS_PER_SECOND)
+#define INSPECTION_VALID  (10 * NS_PER_SECOND)
 #define AGE_MAX           (INT64_MAX / 4)
 
 enum {
@@ -248,7 +248,7 @@ static void start_upload(struct tier *t)
                        : (unsigned)min_u64(max_u64(pending / likely, 1), TIER_RUN_MAX);
     if (pending < size + segment_size(c))
         t->leading.small_upload_at =
-            t->view.now + (int64_t)min_u64(TIER_SECOND, (uint64_t)c->upload_interval);
+            t->view.now + (int64_t)min_u64(NS_PER_SECOND, (uint64_t)c->upload_interval);
     t->leading.no_erase = true;
     t->leading.rewrote = false;
     upload_start_segment(t, (struct store_range){t->manifest.uploaded + 1, t->view.visible},
@@ -335,7 +335,7 @@ static void review_segments(struct tier *t, bool may_merge)
         }
     }
     l->reviewed = may_rewrite && may_merge ? t->changes : l->reviewed;
-    l->reviewed_at = t->view.now + TIER_SECOND;
+    l->reviewed_at = t->view.now + NS_PER_SECOND;
 }
 
 /* ---- choosing the next upload ---- */
@@ -389,7 +389,7 @@ static void approach_checkpoint(struct tier *t, bool needed)
     }
     if (l->waiting_seq != 0) /* Otherwise the messages are not committed or not loaded yet. */
         start_upload(t);
-    tier_turn_in(t, TIER_SECOND);
+    tier_turn_in(t, NS_PER_SECOND);
 }
 
 /* New segments get a checkpoint soon. Removals, and uploads that follow each other, share one. */
@@ -401,12 +401,12 @@ static void consider_checkpoint(struct tier *t, bool upload_is_due)
         m->pending.version != 0 || (m->garbage_count > 0 && m->garbage[m->garbage_count - 1].released == 0) ||
         (t->settings.on &&
          (m->checkpoint.version == 0 || m->checkpoint_of < m->reshaped || !m->modern || l->revives));
-    if ((!t->settings.on && !needed) || (has_to_flush(t) && t->view.now - l->checkpoint_at < TIER_SECOND))
+    if ((!t->settings.on && !needed) || (has_to_flush(t) && t->view.now - l->checkpoint_at < NS_PER_SECOND))
         return;
     bool is_busy = upload_is_due || (l->frozen != NULL && l->frozen->of == m->checkpoint_of);
-    uint64_t pause =
-        min_u64(needed && !is_busy ? TIER_SECOND : CHECKPOINT_LATEST, (uint64_t)t->settings.upload_interval);
-    pause = t->flushes ? 0 : max_u64(pause, manifest_size(m) / CHECKPOINT_RATE * TIER_SECOND);
+    uint64_t pause = min_u64(needed && !is_busy ? NS_PER_SECOND : CHECKPOINT_LATEST,
+                             (uint64_t)t->settings.upload_interval);
+    pause = t->flushes ? 0 : max_u64(pause, manifest_size(m) / CHECKPOINT_RATE * NS_PER_SECOND);
     if ((needed || l->checkpointed != t->changes) &&
         (l->checkpoint_at == 0 || tier_is_time(t, l->checkpoint_at + (int64_t)pause)))
         approach_checkpoint(t, needed);

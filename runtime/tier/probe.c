@@ -9,7 +9,7 @@
 
 #include "base/turn_work.h"
 
-#define TALLIES_KEPT (60 * TIER_SECOND)
+#define TALLIES_KEPT (60 * NS_PER_SECOND)
 #define SETTLE_APART (100 * TIER_MS)
 
 enum { TALLIES_MAX = 1 << 19, PROBES_TO_LEARN = 4, FOLDED_A_CALL = 1 << 20 /* bytes of rows */ };

@@ -20,9 +20,9 @@
 
 #define NOTE_MAX   (UINT64_C(1) << 30)
 #define NOTE_HEAD  3 /* texts before the keys */
-#define RETRY      (5 * TIER_SECOND)
-#define RETRY_LONG (30 * TIER_SECOND)
-#define GIVE_UP    (TIER_SECOND * 3600 * 24 * 7) /* on a note whose checkpoint stays missing */
+#define RETRY      (5 * NS_PER_SECOND)
+#define RETRY_LONG (30 * NS_PER_SECOND)
+#define GIVE_UP    (NS_PER_SECOND * 3600 * 24 * 7) /* on a note whose checkpoint stays missing */
 
 /* The values are stored. */
 enum tag {

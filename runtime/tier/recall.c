@@ -235,7 +235,7 @@ bool tier_recall_step(struct tier *t)
     const struct manifest *m = &t->manifest;
     bool retired = m->uploaded == m->evicted && (m->modern || m->version == 0);
     if (t->view.outdated) {
-        tier_turn_in(t, TIER_SECOND);
+        tier_turn_in(t, NS_PER_SECOND);
         return false;
     }
     if (retired && m->evicted == 0)

@@ -63,7 +63,7 @@ void tier_save_record(struct tier *t, slice record, enum save_urgency urgency)
     v->records.failed |= record.len == 0;
     bool may_wait = urgency == SAVE_LAZILY || (urgency == SAVE_REMOVAL && t->view.replicated);
     if (!may_wait || v->due == TIER_NEVER)
-        v->due = may_wait ? env_mono_ns(t->service->env) + TIER_SECOND : 0;
+        v->due = may_wait ? env_mono_ns(t->service->env) + NS_PER_SECOND : 0;
 }
 
 /* ---- the file ---- */

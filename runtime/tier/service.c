@@ -5,10 +5,10 @@
 #include <sys/mman.h>
 
 #define DIRECTORY   "/" TIER_DIRECTORY
-#define SPARE_KEPT  (2 * TIER_SECOND)
-#define CHECK_AGAIN (10 * TIER_SECOND)
-#define WATCH_AGAIN (20 * TIER_SECOND)
-#define FULL_FOR    (15 * TIER_SECOND) /* longer than the pause between two attempts of an upload */
+#define SPARE_KEPT  (2 * NS_PER_SECOND)
+#define CHECK_AGAIN (10 * NS_PER_SECOND)
+#define WATCH_AGAIN (20 * NS_PER_SECOND)
+#define FULL_FOR    (15 * NS_PER_SECOND) /* longer than the pause between two attempts of an upload */
 
 enum {
     MEMORY_BYTES = 96 << 20,
@@ -302,8 +302,8 @@ void tier_service_tick(struct tier_service *s, struct env_loop *loop)
     struct byte_buf unused = {0};
     if (s->spare_until <= now)
         swap_spare(s, &unused);
-    if (service_is_full(s) && s->reap_at != TIER_NEVER && s->reap_at > now + 2 * TIER_SECOND)
-        s->reap_at = now + 2 * TIER_SECOND;
+    if (service_is_full(s) && s->reap_at != TIER_NEVER && s->reap_at > now + 2 * NS_PER_SECOND)
+        s->reap_at = now + 2 * NS_PER_SECOND;
     bool tidies =
         (s->bucket != NULL || s->cache.emptied) && !s->cache.tidying && disk_cache_is_untidy(&s->cache);
     s->cache.tidying |= tidies;

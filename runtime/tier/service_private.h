@@ -2,6 +2,7 @@
 #ifndef TIER_SERVICE_PRIVATE_H
 #define TIER_SERVICE_PRIVATE_H
 
+#include "base/duration.h"
 #include "base/ledger.h"
 #include "tier/place.h"
 #include "tier/segment.h"
@@ -9,9 +10,8 @@
 
 #include <pthread.h>
 
-#define TIER_MS     INT64_C(1000000)
-#define TIER_SECOND INT64_C(1000000000)
-#define TIER_NEVER  INT64_MAX
+#define TIER_MS    INT64_C(1000000)
+#define TIER_NEVER INT64_MAX
 
 struct disk_cache {
     struct table parts;

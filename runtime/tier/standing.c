@@ -4,7 +4,7 @@
 #include "tier/tier_private.h"
 
 #define AUDIT_PAUSE       (100 * TIER_MS) /* after a refusal */
-#define FULL_AUDIT_LATEST (3600 * TIER_SECOND)
+#define FULL_AUDIT_LATEST (3600 * NS_PER_SECOND)
 #define KEEPS_ALL         "keeps all objects in its tier, because " CLAIM_DISPUTE_TEXT
 
 struct audit {
@@ -345,6 +345,6 @@ bool tier_standing_step(struct tier *t)
     if (!tier_is_writer(t))
         upload_abandon(t);
     if (atomic_load(&t->service->read_only)) /* A reload may end that. */
-        tier_turn_in(t, 5 * TIER_SECOND);
+        tier_turn_in(t, 5 * NS_PER_SECOND);
     return l->proven && tier_is_writer(t);
 }

@@ -7,8 +7,8 @@
 
 #define RETRY_FIRST   (100 * TIER_MS)
 #define SLOT_AGAIN    (50 * TIER_MS)
-#define ROOM_AGAIN    (3 * TIER_SECOND)  /* No event marks that a recall fits the disk. */
-#define LAG_TOLERATED (60 * TIER_SECOND) /* beyond the upload interval */
+#define ROOM_AGAIN    (3 * NS_PER_SECOND)  /* No event marks that a recall fits the disk. */
+#define LAG_TOLERATED (60 * NS_PER_SECOND) /* beyond the upload interval */
 
 enum { RETRY_DOUBLINGS = 5 };
 
@@ -416,7 +416,7 @@ static void review_escort(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
     if (t->escort.until == 0 || t->escort.version != m->version || m->pending.version != 0)
-        t->escort.until = t->view.now + TIER_SECOND;
+        t->escort.until = t->view.now + NS_PER_SECOND;
     bool has_ended = t->escort.version != m->version && m->pending.version == 0 &&
                      m->uploaded >= t->flush_through && is_checkpointed(t);
     t->escort.version = m->version;
@@ -468,7 +468,7 @@ int64_t tier_turn(struct tier *t, const struct tier_view *view)
     t->view = *view;
     t->due = t->recall_waits ? view->now + ROOM_AGAIN : TIER_NEVER;
     if (t->saving.rolled_back)
-        return view->now + TIER_SECOND;
+        return view->now + NS_PER_SECOND;
     if (!view->busy) {
         tier_shed(t);
         tier_compare_turn(t);

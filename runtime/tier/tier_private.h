@@ -26,9 +26,9 @@
 #include <assert.h>
 
 /* A request fails when an object has been unreadable for so long. */
-#define TIER_STALL_NS (3 * TIER_SECOND)
+#define TIER_STALL_NS (3 * NS_PER_SECOND)
 /* The leader takes a proposal for lost after so long. */
-#define TIER_PROPOSAL_NS (3 * TIER_SECOND)
+#define TIER_PROPOSAL_NS (3 * NS_PER_SECOND)
 
 /* Failures in a row. Zeroed after a success. */
 struct backoff {

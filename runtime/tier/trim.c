@@ -32,7 +32,7 @@ static struct excess excess_of(struct tier *t)
     if (l->allow_ttl) /* A recall is running, and an index does not show which messages outlive max_age. */
         return x;
     if (l->max_age_ns > 0 && !t->view.trusts_wall)
-        tier_turn_in(t, TIER_SECOND);
+        tier_turn_in(t, NS_PER_SECOND);
     else if (l->max_age_ns > 0 && tier_is_time(t, t->leading.aged_at))
         x.cutoff = t->view.wall - l->max_age_ns;
     return x;
@@ -82,7 +82,7 @@ static uint64_t find_bound(struct tier *t, struct excess x)
         if (!must_go(&x, s->oldest_ts)) {
             if (x.cutoff != INT64_MIN)
                 tier_turn_in(
-                    t, (int64_t)min_u64((uint64_t)wrap_sub(s->oldest_ts, x.cutoff), 3600 * TIER_SECOND));
+                    t, (int64_t)min_u64((uint64_t)wrap_sub(s->oldest_ts, x.cutoff), 3600 * NS_PER_SECOND));
             break;
         }
         if (s->oldest_ts <= x.cutoff)

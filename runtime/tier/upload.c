@@ -11,9 +11,9 @@
 #include "store/format/crypt.h"
 #include "tier/tier_private.h"
 
-#define REWRITE_AGAIN (30 * TIER_SECOND) /* after a rewrite could not read its segments */
+#define REWRITE_AGAIN (30 * NS_PER_SECOND) /* after a rewrite could not read its segments */
 #define ROOM_AGAIN    (100 * TIER_MS)
-#define RUN_LONGEST   (30 * TIER_SECOND) /* On a slow line a checkpoint must not wait for a whole run. */
+#define RUN_LONGEST   (30 * NS_PER_SECOND) /* On a slow line a checkpoint must not wait for a whole run. */
 
 enum {
     BATCH = 128,
@@ -206,7 +206,7 @@ static struct upload *upload_new(struct tier *t, enum tier_record_kind kind, uin
     if (size <= SMALL_BYTES && (size == 0 || ledger_used(room) < ledger_limit(room) + SEGMENT_BYTES / 2)) {
         ledger_take(room, (int64_t)size); /* A small upload need not wait for the backlogs of others. */
     } else if (!ledger_reserve(room, (int64_t)size)) {
-        atomic_store(&t->service->crowded_until, t->view.now + TIER_SECOND);
+        atomic_store(&t->service->crowded_until, t->view.now + NS_PER_SECOND);
         tier_turn_in(t, ROOM_AGAIN);
         return NULL;
     }
@@ -464,7 +464,7 @@ static void gather(struct tier *t, struct upload *u)
     if (rc != STORE_EOF && rc != STORE_AGAIN)
         tier_note(t, TIER_UPLOADING, store_rc_text(rc));
     if (u->kind == TIER_REPLACE) {
-        t->leading.rewrite_at = t->view.now + (rc == STORE_EOF ? TIER_SECOND : REWRITE_AGAIN);
+        t->leading.rewrite_at = t->view.now + (rc == STORE_EOF ? NS_PER_SECOND : REWRITE_AGAIN);
         t->leading.review_from = u->range.last + 1;
     }
     t->leading.waiting_seq = 0;

@@ -1,6 +1,7 @@
 #include "websocket/upgrade.h"
 
 #include "base/container_of.h"
+#include "base/duration.h"
 #include "base/time_text.h"
 #include "net/addr.h"
 
@@ -12,7 +13,7 @@
 #define BEGIN_MAX   4096 /* bytes of a head that are read before it is whole */
 #define ANSWER_MAX  65536
 #define MAX_PENDING ((size_t)1 << 20)
-#define LINGER_NS   INT64_C(1000000000)
+#define LINGER_NS   NS_PER_SECOND
 
 struct websocket_upgrade {
     struct net_conn conn; /* first */

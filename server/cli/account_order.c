@@ -13,8 +13,8 @@
 
 #include <midge/subject.h>
 
-#define CATCH_UP_TIME (5 * CLI_SECOND)
-#define POLL_PAUSE    (CLI_SECOND / 20)
+#define CATCH_UP_TIME (5 * NS_PER_SECOND)
+#define POLL_PAUSE    (NS_PER_SECOND / 20)
 
 enum rule_kind { RULE_NEEDED, RULE_PREFERRED, RULE_UNLESS_CAUGHT_UP };
 

@@ -10,8 +10,8 @@
 #include <midge/subject.h>
 
 enum { API_UNAVAILABLE = 10008 };
-#define RETRY_PAUSE  (CLI_SECOND / 4)
-#define RESEND_AFTER (2 * CLI_SECOND)
+#define RETRY_PAUSE  (NS_PER_SECOND / 4)
+#define RESEND_AFTER (2 * NS_PER_SECOND)
 
 slice api_subject(slice suffix)
 {

@@ -88,7 +88,7 @@ bool duration_read(slice text, int64_t *ns)
         double n = strtod(at, &end);
         if (*end == '\0' || (unit = strchr(units, *end)) == NULL)
             break;
-        total += n * days[unit - units] * 86400 * (double)CLI_SECOND;
+        total += n * days[unit - units] * 86400 * (double)NS_PER_SECOND;
     }
     if ((*at != '\0' || text.len == 0) &&
         codec_duration_read(slice_str(at), &rest, NULL) != CODEC_DURATION_OK)

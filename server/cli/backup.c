@@ -23,11 +23,11 @@
 enum { CHUNK = 128 << 10, STATUS_DONE = 204 };
 enum { CHUNK_FIRST = 4 << 10, API_NO_MEMORY = 10028, API_NO_STORAGE = 10047 };
 /* The server may have to read or write the whole stream before its first or last reply. */
-#define LONG_TIMEOUT (600 * CLI_SECOND)
+#define LONG_TIMEOUT (600 * NS_PER_SECOND)
 /* A server gives an interrupted restore up after five seconds, and a cluster may have to elect a leader. */
-#define SETTLE_TIME   (20 * CLI_SECOND)
-#define INTEREST_TIME (4 * CLI_SECOND)
-#define POLL_PAUSE    (CLI_SECOND / 10)
+#define SETTLE_TIME   (20 * NS_PER_SECOND)
+#define INTEREST_TIME (4 * NS_PER_SECOND)
+#define POLL_PAUSE    (NS_PER_SECOND / 10)
 
 #define FLAG_CHUNK_SIZE                                                   \
     {                                                                     \
@@ -238,7 +238,7 @@ static void receive_archive(struct stream_backup *b, FILE *f)
         struct arena *outer = cli_scope_begin();
         struct nats_message m;
         int64_t deadline = connection_deadline() +
-                           (b->totals.bytes == 0 && flag_on("check") ? LONG_TIMEOUT : 10 * CLI_SECOND);
+                           (b->totals.bytes == 0 && flag_on("check") ? LONG_TIMEOUT : 10 * NS_PER_SECOND);
         if (!connection_next(&m, deadline))
             cli_fail(CLI_NO_REPLY, "stream %.*s: the backup has failed: the server has stopped sending",
                      CLI_S(b->name));
@@ -458,9 +458,9 @@ static slice upload(const struct stream_backup *b, slice subject, bool has_tier,
         interrupt_check();
         api_check(send_chunk(subject, chunk, has_tier, what), what);
         int64_t took = cli_now() - began;
-        size = took < CLI_SECOND       ? 2 * chunk.len
-               : took > 2 * CLI_SECOND ? (chunk.len + CHUNK_FIRST) / 2
-                                       : size;
+        size = took < NS_PER_SECOND       ? 2 * chunk.len
+               : took > 2 * NS_PER_SECOND ? (chunk.len + CHUNK_FIRST) / 2
+                                          : size;
         show_progress(sent, (uint64_t)b->totals.bytes);
         cli_scope_end(outer);
     }
@@ -496,7 +496,7 @@ bool backup_is_unfinished(const char *stream)
 int64_t backup_restore(const struct stream_backup *b, slice config, bool waits)
 {
     slice name = json_get_text(config, "name"), what = cli_format("stream %.*s", CLI_S(name)), info;
-    for (;; connection_sleep(CLI_SECOND)) {
+    for (;; connection_sleep(NS_PER_SECOND)) {
         bool may_repeat = cli_now() < b->room_expected_until;
         slice subject = begin_restore(b, config, what, waits);
         unfinished = name;

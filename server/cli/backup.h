@@ -17,7 +17,7 @@
 #define BACKUP_PARTIAL          ".partial"
 
 /* The time until all servers have reported the room that a delete has freed. */
-#define BACKUP_USAGE_DELAY (5 * CLI_SECOND)
+#define BACKUP_USAGE_DELAY (5 * NS_PER_SECOND)
 
 enum { API_NAME_IN_USE = 10130, BACKUP_METADATA_MAX = 64 << 20 };
 

@@ -149,7 +149,7 @@ int64_t cli_now(void)
 
 void cli_sleep(int64_t ns)
 {
-    struct timespec left = {.tv_sec = (time_t)(ns / CLI_SECOND), .tv_nsec = (long)(ns % CLI_SECOND)};
+    struct timespec left = {.tv_sec = (time_t)(ns / NS_PER_SECOND), .tv_nsec = (long)(ns % NS_PER_SECOND)};
     while (ns > 0 && nanosleep(&left, &left) != 0 && errno == EINTR) {
     }
 }

@@ -6,10 +6,11 @@
 #ifndef SERVER_CLI_CLI_H
 #define SERVER_CLI_CLI_H
 
+#include "base/duration.h"
+
 #include <midge/memory.h>
 
-#define CLI_SECOND INT64_C(1000000000)
-#define CLI_NEVER  INT64_MAX /* as a deadline */
+#define CLI_NEVER INT64_MAX /* as a deadline */
 
 /* For "%.*s". */
 #define CLI_S(s) (int)(s).len, (const char *)slice_ptr(s)

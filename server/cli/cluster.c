@@ -9,7 +9,7 @@
 
 #include <stdlib.h>
 
-#define GATHER_PAUSE (CLI_SECOND / 2) /* without a further reply, all servers that run have answered */
+#define GATHER_PAUSE (NS_PER_SECOND / 2) /* without a further reply, all servers that run have answered */
 #define NEEDS_SYSTEM "; this needs a user of the system account"
 
 enum { SERVERS_MAX = 4096, API_INVALID_JSON = 10025, API_NO_JETSTREAM = 10039, API_PEER_REMAP = 10075 };

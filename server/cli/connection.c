@@ -22,10 +22,10 @@ enum {
     KEPT_MAX = 256 << 20,
     INFO_ROOM = 1 << 20,
 };
-#define RECONNECT_PAUSE (CLI_SECOND / 2)
-#define PLAIN_SLEEP     (CLI_SECOND / 100)
-#define ABSENCE_MAX     CLI_SECOND
-#define SILENCE_MAX     (30 * CLI_SECOND) /* then a PING asks whether the server is still there */
+#define RECONNECT_PAUSE (NS_PER_SECOND / 2)
+#define PLAIN_SLEEP     (NS_PER_SECOND / 100)
+#define ABSENCE_MAX     NS_PER_SECOND
+#define SILENCE_MAX     (30 * NS_PER_SECOND) /* then a PING asks whether the server is still there */
 
 #define VIOLATION "Permissions Violation"
 

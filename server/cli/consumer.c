@@ -16,7 +16,7 @@
 #include <stdlib.h>
 
 enum { STATUS_NO_MESSAGES = 404, STATUS_TIMEOUT = 408, STATUS_WRONG_PIN = 423, BACKOFF_STEPS_MAX = 1000 };
-#define RETRY_PAUSE (CLI_SECOND / 10)
+#define RETRY_PAUSE (NS_PER_SECOND / 10)
 
 static const struct flag config_flags[] = {
     {"description", FLAG_TEXT, "TEXT", "description", "a description"},
@@ -147,8 +147,8 @@ static slice with_start(slice config, const char *start)
 
 static slice linear_backoff(void)
 {
-    int64_t steps = flag_number("backoff-steps", 10), least = flag_number("backoff-min", 60 * CLI_SECOND),
-            most = flag_number("backoff-max", 1200 * CLI_SECOND);
+    int64_t steps = flag_number("backoff-steps", 10), least = flag_number("backoff-min", 60 * NS_PER_SECOND),
+            most = flag_number("backoff-max", 1200 * NS_PER_SECOND);
     struct json_list waits = json_list_new();
     if (steps < 1 || steps > BACKOFF_STEPS_MAX || least <= 0 || most < least)
         cli_fail(CLI_USAGE, "a linear backoff has 1 to %d steps, and a minimum between 0 and its maximum",
@@ -393,7 +393,7 @@ static void pull_one(slice request, slice inbox, int64_t wait, struct nats_messa
     for (int64_t end = cli_now() + wait, left = wait; left > 0; left = end - cli_now()) {
         bool got;
         connection_publish(subject, inbox, SLICE_EMPTY, json_set(request, "expires", json_of_int(left)));
-        while ((got = connection_next(m, end + CLI_SECOND)) && m->sid == CONNECTION_INBOX_SID) {
+        while ((got = connection_next(m, end + NS_PER_SECOND)) && m->sid == CONNECTION_INBOX_SID) {
         }
         if (!got || m->status == STATUS_NO_MESSAGES || m->status == STATUS_TIMEOUT)
             break;

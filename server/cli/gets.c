@@ -3,7 +3,7 @@
 #include "server/cli/api.h"
 #include "server/cli/json.h"
 
-#define SILENCE_MAX (2 * CLI_SECOND)
+#define SILENCE_MAX (2 * NS_PER_SECOND)
 
 enum { WIDTH_MIN = 2, WIDTH_MAX = 1024, BYTES_MAX = 4 << 20, WASTE_MAX = 16 };
 

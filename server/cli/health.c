@@ -12,7 +12,7 @@
 #include <stdlib.h>
 
 enum { REPLY_MAX = 1 << 20, API_NOT_ENABLED = 10076, API_NOT_ENABLED_FOR_ACCOUNT = 10039 };
-#define RETRY_PAUSE (CLI_SECOND / 10)
+#define RETRY_PAUSE (NS_PER_SECOND / 10)
 
 const struct flag health_flags[] = {
     {"wait", FLAG_DURATION, "DURATION", NULL, "keep trying for this long"},
@@ -68,7 +68,7 @@ static const char *check_monitoring(const char *url, bool is_last, enum cli_exit
 static slice request_problems(void)
 {
     struct nats_message m;
-    int64_t deadline = connection_deadline(), soon = cli_now() + CLI_SECOND;
+    int64_t deadline = connection_deadline(), soon = cli_now() + NS_PER_SECOND;
     if (!connection_is_logged_in())
         return SLICE_EMPTY;
     connection_expect_denial(true);
@@ -104,7 +104,7 @@ static const char *check_client_port(enum cli_exit *code)
         return "the server is in lame duck mode";
     if (!info->jetstream || !connection_is_logged_in())
         return NULL;
-    int64_t deadline = connection_deadline(), soon = cli_now() + CLI_SECOND;
+    int64_t deadline = connection_deadline(), soon = cli_now() + NS_PER_SECOND;
     connection_expect_denial(!login); /* A no_auth_user may lack the right. */
     if (!connection_request(api_subject(SLICE_LIT("INFO")), SLICE_EMPTY, SLICE_EMPTY, &m,
                             flag_given("wait") && soon < deadline ? soon : deadline) ||

@@ -116,8 +116,8 @@ int64_t json_get_time(slice json, const char *path)
     struct timestamp t;
     struct timestamp_error error;
     bool fits = timestamp_read(json_get_text(json, path), &t, &error) && t.seconds >= 0 &&
-                t.seconds < INT64_MAX / CLI_SECOND;
-    return fits ? t.seconds * CLI_SECOND + t.nanos : 0;
+                t.seconds < INT64_MAX / NS_PER_SECOND;
+    return fits ? t.seconds * NS_PER_SECOND + t.nanos : 0;
 }
 
 bool json_get_bool(slice json, const char *path)

@@ -382,7 +382,7 @@ static void run_compact(void)
 {
     static struct listing keys; /* It stays reachable if a failure ends the process. */
     long long deleted = 0, purged = 0;
-    int64_t young = env_wall_ns(cli_env()) - flag_number("older-than", 1800 * CLI_SECOND);
+    int64_t young = env_wall_ns(cli_env()) - flag_number("older-than", 1800 * NS_PER_SECOND);
     slice all = stored_subject_of(">", true), prefix = slice_first(all, all.len - 1);
     collect_keys(&keys, NULL);
     for (const struct listed_key *key = keys.first; key != NULL; key = key->next)

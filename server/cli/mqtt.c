@@ -319,7 +319,7 @@ static void need_closed_session(slice id, slice origin)
     slice subject = connection_subject(
         cli_str(cli_format("$MQTT.JSA.%.*s.PR.open.%.*s", CLI_S(origin), (int)sizeof hash, hash)), false);
     unsigned sid = connection_subscribe(inbox, NULL);
-    for (int i = 0; i < POLLS; i++, connection_sleep(CLI_SECOND / 10)) {
+    for (int i = 0; i < POLLS; i++, connection_sleep(NS_PER_SECOND / 10)) {
         struct nats_message m;
         bool got;
         connection_publish(subject, inbox, SLICE_EMPTY, SLICE_EMPTY);
@@ -352,7 +352,7 @@ static void need_disconnected(slice id, slice record)
     }
     do
         settled |= check_connections(m.payload, origin);
-    while (connection_await(inbox, &m, cli_now() + CLI_SECOND / 2));
+    while (connection_await(inbox, &m, cli_now() + NS_PER_SECOND / 2));
     if (!settled) /* A running server subscribes to this subject, and ignores the request of a client. */
         connection_publish(
             connection_subject(cli_str(cli_format("$MQTT.JSA.%.*s.PR.alive", CLI_S(origin))), false), inbox,
@@ -439,7 +439,7 @@ static void end_with_will(struct stored *session)
         if (i == POLLS)
             cli_fail(CLI_FAILED, "no server has published the will of %s and ended its session yet",
                      operand(0));
-        connection_sleep(CLI_SECOND / 10);
+        connection_sleep(NS_PER_SECOND / 10);
     }
 }
 

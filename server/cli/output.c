@@ -161,7 +161,7 @@ void output_progress_of(double share, slice text)
     static const char full[BAR_WIDTH + 1] = "########################################";
     static int64_t drawn;
     int64_t now = cli_now();
-    if (now - drawn < CLI_SECOND / 10 || flag_number("progress", 1) == 0 || !isatty(STDERR_FILENO))
+    if (now - drawn < NS_PER_SECOND / 10 || flag_number("progress", 1) == 0 || !isatty(STDERR_FILENO))
         return;
     drawn = now;
     bar_shown = true;

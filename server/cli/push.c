@@ -12,8 +12,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define LOOKUP_WAIT  (2 * CLI_SECOND) /* Some resolvers do not reply for an unknown account. */
-#define GATHER_PAUSE (CLI_SECOND / 4) /* without a further reply, all resolvers have answered */
+#define LOOKUP_WAIT  (2 * NS_PER_SECOND) /* Some resolvers do not reply for an unknown account. */
+#define GATHER_PAUSE (NS_PER_SECOND / 4) /* without a further reply, all resolvers have answered */
 
 static const struct flag flags[] = {
     {"dir d", FLAG_TEXT, "DIR", NULL, "the operator's directory (the current one)"},

@@ -8,10 +8,10 @@
 
 #include <stdio.h>
 
-#define PULL_EXPIRES     (2 * CLI_SECOND)
-#define PULL_EXPIRES_MIN (CLI_SECOND / 10)
-#define PULL_PATIENCE    (5 * CLI_SECOND)
-#define INACTIVE         (60 * CLI_SECOND)
+#define PULL_EXPIRES     (2 * NS_PER_SECOND)
+#define PULL_EXPIRES_MIN (NS_PER_SECOND / 10)
+#define PULL_PATIENCE    (5 * NS_PER_SECOND)
+#define INACTIVE         (60 * NS_PER_SECOND)
 
 enum { BATCH = 256, ATTEMPTS = 5, STATUS_TIMEOUT = 408 };
 enum step { STEP_MORE, STEP_DONE, STEP_LOST };

@@ -7,7 +7,7 @@
 #include "server/cli/json.h"
 #include "server/cli/reader_private.h"
 
-#define POLL_PAUSE (CLI_SECOND / 10)
+#define POLL_PAUSE (NS_PER_SECOND / 10)
 
 enum { POLLS_PER_CHECK = 10 };
 

@@ -268,7 +268,7 @@ const struct settings *settings_get(void)
     s.tls_first = flag_given("tlsfirst") ? flag_on("tlsfirst") : json_get_bool(context, "tls_first");
     s.name = flag_given("connection-name") ? flag_text("connection-name") : "midge";
     read_prefixes(&s, context);
-    s.timeout = 5 * CLI_SECOND;
+    s.timeout = 5 * NS_PER_SECOND;
     if (timeout != NULL && !duration_read(slice_str(timeout), &s.timeout))
         cli_fail(CLI_USAGE, "NATS_TIMEOUT must be a duration such as 5s, not \"%s\"", timeout);
     s.timeout = flag_number("timeout", s.timeout);

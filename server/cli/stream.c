@@ -197,7 +197,8 @@ static void print_tier(slice tier)
     output_field("Bytes on disk", output_size(json_get_int(tier, "local_bytes")));
     output_field("Bytes only in tier", output_size(json_get_int(tier, "remote_bytes")));
     output_field("Bytes to upload", output_size(json_get_int(tier, "pending_bytes")));
-    output_field("Upload lag", output_duration(json_get_int(tier, "upload_lag") / CLI_SECOND * CLI_SECOND));
+    output_field("Upload lag",
+                 output_duration(json_get_int(tier, "upload_lag") / NS_PER_SECOND * NS_PER_SECOND));
     output_field("Tier access", json_get(tier, "read_only").len > 0 ? SLICE_LIT("read-only") : SLICE_EMPTY);
     output_field("Tier problem", json_get_text(tier, "problem"));
 }

@@ -24,7 +24,7 @@ static slice random_text(slice bounds)
 
 static slice clock_time(void)
 {
-    time_t now = (time_t)(env_wall_ns(cli_env()) / CLI_SECOND);
+    time_t now = (time_t)(env_wall_ns(cli_env()) / NS_PER_SECOND);
     struct tm t = {0};
     localtime_r(&now, &t);
     return cli_format("%d:%02d%s", (t.tm_hour + 11) % 12 + 1, t.tm_min, t.tm_hour < 12 ? "AM" : "PM");
@@ -46,7 +46,7 @@ static bool value_of(slice words, int64_t n, const slice *request, slice *value)
     else if (slice_eq_str(word, "TimeStamp"))
         *value = cli_format("%.19sZ", cli_str(json_get_text(json_of_time(0), "")));
     else if (names_have("Unix UnixNano", word))
-        *value = json_of_int(env_wall_ns(cli_env()) / (slice_eq_str(word, "Unix") ? CLI_SECOND : 1));
+        *value = json_of_int(env_wall_ns(cli_env()) / (slice_eq_str(word, "Unix") ? NS_PER_SECOND : 1));
     else if (slice_eq_str(word, "ID"))
         *value = cli_random_text(ID_LEN);
     else if (request != NULL)

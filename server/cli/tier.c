@@ -23,8 +23,8 @@
 #define RECLAIM_PATH   "metadata." TIER_RECLAIM_KEY
 #define SKIP_PATH      "metadata." TIER_SKIP_KEY
 #define PIN_PATH       "metadata." JS_PIN_KEY
-#define WAIT           (60 * CLI_SECOND)
-#define WAIT_FAILING   (3 * CLI_SECOND)
+#define WAIT           (60 * NS_PER_SECOND)
+#define WAIT_FAILING   (3 * NS_PER_SECOND)
 
 static const struct flag bucket_flags[] = {
     {"config c", FLAG_TEXT, "FILE", NULL, "a server's configuration, for the tier and the encryption key"},
@@ -459,7 +459,7 @@ static void command(const char *name, const char *path, int64_t number,
     update(name, json_set(json_get(info_of(name), "config"), path, value));
     for (int64_t began = cli_now();
          !(done = is_done(name, number)) && cli_now() - began < (problem.len > 0 ? WAIT / 4 : timeout);) {
-        cli_sleep(CLI_SECOND / 20 + (cli_now() - began) / 20);
+        cli_sleep(NS_PER_SECOND / 20 + (cli_now() - began) / 20);
         problem = json_get_text(tier_of(name), "problem");
         began = slice_eq_str(problem, TIER_INSPECTING_TEXT) ? cli_now() : began;
     }
@@ -478,7 +478,7 @@ static bool has_taken_over(const char *name, int64_t recovery)
 /* The bucket shows a change only with the next checkpoint. A busy stream may never be at rest. */
 static void await_checkpoint(const char *name)
 {
-    for (int64_t began = cli_now(); cli_now() - began < WAIT / 4; cli_sleep(CLI_SECOND / 10)) {
+    for (int64_t began = cli_now(); cli_now() - began < WAIT / 4; cli_sleep(NS_PER_SECOND / 10)) {
         slice tier = tier_of(name);
         if (!slice_eq_str(json_get(tier, "checkpointed"), "false") ||
             !slice_eq_str(json_get_text(tier, "state"), "on"))
@@ -720,7 +720,7 @@ static bool has_begun(struct choice c, const char *name)
  * checkpoint the old stream has just replaced. */
 static bool await_adoption(struct choice c, const char *name, bool may_repeat)
 {
-    for (int64_t began = cli_now();; cli_sleep(CLI_SECOND / 10)) {
+    for (int64_t began = cli_now();; cli_sleep(NS_PER_SECOND / 10)) {
         slice info = info_of(name), tier = json_get(info, "state.midge_tier"),
               problem = json_get_text(tier, "problem");
         if (slice_eq_str(json_get_text(tier, "prefix"), c.stream->prefix))

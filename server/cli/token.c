@@ -108,14 +108,14 @@ static void print_rights(const struct user_config *user, const struct permission
 static const char *check(const struct oidc_issuer *issuer, struct oidc_token *t)
 {
     struct permissions_config permissions = {.responses = false};
-    int64_t now = env_wall_ns(cli_env()) / CLI_SECOND, days = INT64_C(36500);
+    int64_t now = env_wall_ns(cli_env()) / NS_PER_SECOND, days = INT64_C(36500);
     oidc_token_verify(t);
     if (!oidc_token_accept(t, issuer, now))
         return t->reason;
     output_field("User", t->user);
     output_field("Expires in", t->expires - now > days * 86400
                                    ? SLICE_LIT("more than 100 years")
-                                   : output_duration((t->expires - now) * CLI_SECOND));
+                                   : output_duration((t->expires - now) * NS_PER_SECOND));
     print_unmet_rules(issuer, t);
     const struct oidc_rule *rule = oidc_rule_for(issuer, t);
     if (rule == NULL)

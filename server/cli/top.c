@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 enum { CONNS = 1024, CONNS_MAX = 100000, COUNTERS = 4, HEAD_LINES = 5 };
-#define KEY_PAUSE (CLI_SECOND / 10)
+#define KEY_PAUSE (NS_PER_SECOND / 10)
 
 const struct flag top_flags[] = {
     {"conns n", FLAG_NUMBER, "N", NULL, "sample at most N connections (1024)"},
@@ -113,7 +113,7 @@ static void show(slice reply, const struct sample *before, struct sample *now, s
         output_table_of("CID,ADDRESS,NAME,SUBS,PENDING,MSGS IN/S,MSGS OUT/S,IN/S,OUT/S,UPTIME");
     struct row *rows = cli_alloc(most * sizeof *rows);
     size_t visible = begin_screen(), sorted = sorted_counter();
-    double totals[COUNTERS] = {0}, seconds = (double)(now->time - before->time + 1) / (double)CLI_SECOND;
+    double totals[COUNTERS] = {0}, seconds = (double)(now->time - before->time + 1) / (double)NS_PER_SECOND;
     now->count = 0;
     for (struct json_walk w = json_walk_of(json_get(reply, "data.connections"));
          now->count < most && json_next(&w); now->count++) {

@@ -5,10 +5,10 @@
 #include "server/config/options_compression.h"
 #include "server/config/options_leafnodes_private.h"
 
+#include "base/duration.h"
+
 #include <inttypes.h>
 #include <midge/duration.h>
-
-#define SECOND INT64_C(1000000000)
 
 /* The first field that differs. */
 struct fields {
@@ -145,7 +145,7 @@ const char *opt_leafnodes_fixed(const struct opt_leafnodes *a, const struct opt_
               list_text(arena, y->pinned.items, y->pinned.count));
     diff_text(&f, "Advertise", a->advertise, b->advertise);
     diff_flag(&f, "NoAdvertise", a->no_advertise, b->no_advertise);
-    diff_duration(&f, "ReconnectInterval", a->reconnect_ns, b->reconnect_ns, SECOND);
+    diff_duration(&f, "ReconnectInterval", a->reconnect_ns, b->reconnect_ns, NS_PER_SECOND);
     diff_duration(&f, "WriteDeadline", a->write_deadline_ns, b->write_deadline_ns, 0);
     diff_text(&f, "WriteTimeout", lateness(a->write_timeout), lateness(b->write_timeout));
     diff_text(&f, "MinVersion", a->min_version, b->min_version);
@@ -169,7 +169,7 @@ const char *opt_remote_fixed(const struct leaf_remote *a, const struct leaf_remo
     diff_flag(&f, "Hub", a->hub, b->hub);
     diff_list(&f, "DenyImports", a->deny_imports, b->deny_imports);
     diff_list(&f, "DenyExports", a->deny_exports, b->deny_exports);
-    diff_duration(&f, "FirstInfoTimeout", a->first_info_timeout, b->first_info_timeout, SECOND);
+    diff_duration(&f, "FirstInfoTimeout", a->first_info_timeout, b->first_info_timeout, NS_PER_SECOND);
     diff_duration(&f, "DialTimeout", a->dial_timeout, b->dial_timeout, 0);
     if (a->ws_compression != b->ws_compression || a->ws_no_masking != b->ws_no_masking)
         differ(&f, "Websocket",
@@ -196,7 +196,7 @@ slice opt_compression_text(const struct opt_compression *c, struct arena *arena)
     slice steps = SLICE_LIT("");
     for (unsigned i = 0; is.mode == COMPRESSION_AUTO && i < (is.steps > 0 ? is.steps : 3); i++) {
         static const int64_t ms[] = {10, 50, 100};
-        size_t n = codec_duration_text(is.steps > 0 ? is.rtt[i] : ms[i] * (SECOND / 1000), text);
+        size_t n = codec_duration_text(is.steps > 0 ? is.rtt[i] : ms[i] * (NS_PER_SECOND / 1000), text);
         steps = arena_printf(arena, "%.*s%s%.*s", OPT_S(steps), i > 0 ? " " : "", (int)n, text);
     }
     return arena_printf(arena, "{%.*s [%.*s]}", OPT_S(compression_text(is.mode)), OPT_S(steps));

@@ -15,6 +15,7 @@
 
 #include "base/arena.h"
 #include "base/config_tree.h"
+#include "base/duration.h"
 #include "server/config/options.h"
 
 struct opt_reader;
@@ -87,7 +88,7 @@ struct opt_key {
 #define OPT_DEFAULT_TEXT(text) .initial_text = (text)
 #define OPT_UNSET(text)        .unset = (text)
 #define OPT_NONE               .unset = NULL
-#define OPT_SECONDS(n)         ((n)*INT64_C(1000000000))
+#define OPT_SECONDS(n)         ((n)*NS_PER_SECOND)
 
 /* Reload policy. */
 /* A reload applies the new value: the code that uses it must read it again (settings.c, server_reload.c). */

@@ -5,8 +5,6 @@
 #include "websocket/handshake.h"
 #include <strings.h>
 
-#define SECOND INT64_C(1000000000)
-
 static struct opt_websocket *of(void *into)
 {
     return into;

@@ -1,6 +1,7 @@
 /* The functions of <midge.h>, which run on the host's threads. */
 #include "server/embed/embed_private.h"
 
+#include "base/duration.h"
 #include "base/errtext.h"
 #include "net/env_uv.h"
 #include "server/embed/embed_log.h"
@@ -13,8 +14,6 @@
 #include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
-
-#define NS_PER_SECOND 1000000000
 
 static enum midge_status fail_errno(struct midge_error *error, const char *what, int number)
 {

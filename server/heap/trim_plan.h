@@ -5,10 +5,12 @@
 #ifndef SERVER_HEAP_TRIM_PLAN_H
 #define SERVER_HEAP_TRIM_PLAN_H
 
+#include "base/duration.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
-#define TRIM_BUSY_EVERY  (60 * INT64_C(1000000000))
+#define TRIM_BUSY_EVERY  (60 * NS_PER_SECOND)
 #define TRIM_QUIET_SHARE 20  /* a quiet process uses less than one part in so many of a processor */
 #define TRIM_COST_SHARE  200 /* trims take at most one part in so many of the time */
 

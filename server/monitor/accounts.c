@@ -3,6 +3,8 @@
 #include "server/monitor/sharing.h"
 #include "server/monitor/subsz.h"
 
+#include "base/duration.h"
+
 #include <stdio.h>
 
 static struct accounts *accounts_of(const struct view_request *a)
@@ -69,8 +71,8 @@ static void put_revoked(struct codec_json_writer *w, const struct claim_revocati
         char key[CODEC_NKEY_PUBLIC + 1];
         int64_t at = r->items[i].at;
         snprintf(key, sizeof key, "%.*s", LOG_SLICE(r->items[i].key));
-        if (at >= 0 && at <= INT64_MAX / INT64_C(1000000000))
-            put_time(w, key, at * INT64_C(1000000000));
+        if (at >= 0 && at <= INT64_MAX / NS_PER_SECOND)
+            put_time(w, key, at * NS_PER_SECOND);
     }
     codec_json_object_end(w);
 }
@@ -89,7 +91,7 @@ static void put_detail(struct view_request *a, const struct account *acc)
     struct codec_json_writer *w = &a->json;
     struct sublist_stats stats;
     const struct jwt *claims = accounts_claims(accounts_of(a), acc->name);
-    int64_t now = env_wall_ns(a->monitor->config.host->env) / INT64_C(1000000000);
+    int64_t now = env_wall_ns(a->monitor->config.host->env) / NS_PER_SECOND;
     subsz_stats(acc, &stats);
     codec_json_put_string(w, "account_name", acc->name);
     put_time(w, "update_time", atomic_load(&a->monitor->loaded));

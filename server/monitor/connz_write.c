@@ -1,5 +1,7 @@
 #include "server/monitor/connz_private.h"
 
+#include "base/duration.h"
+
 #include <stdlib.h>
 
 /* ---- order ---- */
@@ -181,7 +183,7 @@ static void put_connection(struct codec_json_writer *w, const struct client_view
         codec_json_raw(w, v->tags);
     }
     if (o->auth && v->oidc_issuer.len > 0) {
-        const int64_t second = INT64_C(1000000000), last = INT64_MAX / second;
+        const int64_t second = NS_PER_SECOND, last = INT64_MAX / second;
         put_object(w, "midge_oidc");
         codec_json_put_string(w, "issuer", v->oidc_issuer);
         codec_json_put_uint(w, "rule", v->oidc_rule);

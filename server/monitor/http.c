@@ -1,6 +1,7 @@
 #include "server/monitor/http.h"
 
 #include "base/container_of.h"
+#include "base/duration.h"
 #include "base/time_text.h"
 #include "base/url.h"
 #include "net/listener.h"
@@ -14,11 +15,10 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#define SECOND      ((int64_t)1000000000)
-#define REQUEST_NS  (5 * SECOND)   /* for a request to arrive, and for the TLS handshake */
-#define IDLE_NS     (300 * SECOND) /* between two requests */
-#define WRITE_NS    (10 * SECOND)  /* in which an answer must move */
-#define LINGER_NS   SECOND
+#define REQUEST_NS  (5 * NS_PER_SECOND)   /* for a request to arrive, and for the TLS handshake */
+#define IDLE_NS     (300 * NS_PER_SECOND) /* between two requests */
+#define WRITE_NS    (10 * NS_PER_SECOND)  /* in which an answer must move */
+#define LINGER_NS   NS_PER_SECOND
 #define POLL_NS     1000000 /* how soon it is looked whether an answer is written; doubled up to ... */
 #define POLL_MAX_NS 64000000
 #define REPLY_HEAD  1024

@@ -1,11 +1,10 @@
 #include "server/monitor/listeners.h"
 
+#include "base/duration.h"
 #include "server/monitor/put.h"
 #include "fabric/leaf/leaf_nodes.h"
 #include "websocket/upgrade.h"
 #include <stdio.h>
-
-#define SECOND INT64_C(1000000000)
 
 static void put_list(struct codec_json_writer *w, const char *key, const struct opt_list *list)
 {
@@ -31,7 +30,7 @@ static void put_ocsp(struct codec_json_writer *w, const struct opt_tls *tls)
 /* A certificate that never expires has the year 9999, which nanoseconds cannot hold. */
 static int64_t expiry_ns(int64_t seconds)
 {
-    return (seconds < INT64_MAX / SECOND ? seconds : INT64_MAX / SECOND) * SECOND;
+    return (seconds < INT64_MAX / NS_PER_SECOND ? seconds : INT64_MAX / NS_PER_SECOND) * NS_PER_SECOND;
 }
 
 void put_expiry(struct codec_json_writer *w, const struct net_tls_context *tls)

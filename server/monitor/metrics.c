@@ -8,6 +8,7 @@
 #include "server/oidc/key_service.h"
 
 #include "base/arena.h"
+#include "base/duration.h"
 #include "fabric/view.h"
 #include "base/float_text.h"
 #include "server/monitor/stall.h"
@@ -88,7 +89,7 @@ static double detail_of(const struct view_request *ask, const struct accounts *t
 {
     const struct jwt *claims = accounts_trust(t) == NULL ? NULL : accounts_claims(t, a->name);
     const struct account_jetstream *js = accounts_jetstream_of(t, a->name);
-    int64_t now = env_wall_ns(ask->monitor->config.host->env) / INT64_C(1000000000);
+    int64_t now = env_wall_ns(ask->monitor->config.host->env) / NS_PER_SECOND;
     const double state[] = {
         (double)account_clients(a),
         (double)ledger_used(&a->leafnodes),

@@ -2,13 +2,12 @@
 
 #include "account/accounts.h"
 #include "base/array.h"
+#include "base/duration.h"
 #include "base/log_fields.h"
 #include "server/monitor/problem_text.h"
 #include "server/monitor/put.h"
 
 #include <stdlib.h>
-
-#define SECOND INT64_C(1000000000)
 
 struct problem_record {
     struct finding finding; /* Its texts lie in `bytes`. */
@@ -121,7 +120,7 @@ static size_t merge(struct problem_list *old, struct problem_list *fresh, bool h
             r->is_logged = before->is_logged;
             r->since = !before->is_gone && before->finding.stamp == r->finding.stamp ? before->since : now;
             if (!before->is_gone &&
-                r->since - before->since < problem_table[r->finding.problem].lasts * SECOND)
+                r->since - before->since < problem_table[r->finding.problem].lasts * NS_PER_SECOND)
                 r->recurs_since = before->recurs_since;
             free(before);
         }
@@ -138,10 +137,10 @@ static size_t merge(struct problem_list *old, struct problem_list *fresh, bool h
 static int64_t judge(struct problem_record *r, int64_t now)
 {
     const struct problem_row *row = &problem_table[r->finding.problem];
-    int64_t begins = r->since + row->delay * SECOND;
-    int64_t ends = row->lasts > 0 ? r->since + row->lasts * SECOND : INT64_MAX;
+    int64_t begins = r->since + row->delay * NS_PER_SECOND;
+    int64_t ends = row->lasts > 0 ? r->since + row->lasts * NS_PER_SECOND : INT64_MAX;
     if (row->lasts > 0)
-        begins = r->since - r->recurs_since >= row->delay * SECOND ? r->since : ends;
+        begins = r->since - r->recurs_since >= row->delay * NS_PER_SECOND ? r->since : ends;
     r->is_active = !r->is_gone && now >= begins && now < ends;
     return r->is_gone || now >= ends ? INT64_MAX : now < begins ? begins : ends;
 }

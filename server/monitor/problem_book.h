@@ -11,13 +11,14 @@
 #ifndef SERVER_MONITOR_PROBLEM_BOOK_H
 #define SERVER_MONITOR_PROBLEM_BOOK_H
 
+#include "base/duration.h"
 #include "base/problem.h"
 
 #include <midge/json.h>
 #include <pthread.h>
 
 enum { PROBLEM_ITEMS_MAX = 1000 };
-#define PROBLEM_LOG_APART_NS INT64_C(10000000000)
+#define PROBLEM_LOG_APART_NS (10 * NS_PER_SECOND)
 
 struct accounts;
 struct log;

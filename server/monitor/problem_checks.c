@@ -6,8 +6,10 @@
 #include "server/monitor/view_request.h"
 #include "server/oidc/key_service.h"
 
+#include "base/duration.h"
+
 #define DAY           86400 /* seconds */
-#define SLOW_FSYNC_NS UINT64_C(1000000000)
+#define SLOW_FSYNC_NS ((uint64_t)NS_PER_SECOND)
 
 static void check_clients(const struct client_host *h, const struct options *o,
                           const struct finding_sink *sink)
@@ -26,7 +28,7 @@ static void check_clients(const struct client_host *h, const struct options *o,
 
 static void check_certificates(struct env *env, const struct options *o, const struct finding_sink *sink)
 {
-    int64_t now = env_wall_ns(env) / INT64_C(1000000000);
+    int64_t now = env_wall_ns(env) / NS_PER_SECOND;
     if (o->tls_not_after <= 0)
         return;
     if (now >= o->tls_not_after)

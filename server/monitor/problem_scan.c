@@ -1,13 +1,14 @@
 #include "server/monitor/problem_scan.h"
 
 #include "base/container_of.h"
+#include "base/duration.h"
 #include "jetstream/node/view_problems.h"
 #include "net/await.h"
 #include "server/monitor/stall.h"
 
 #include <stdlib.h>
 
-#define SOONEST_NS INT64_C(1000000000) /* between two scans of the timer */
+#define SOONEST_NS NS_PER_SECOND /* between two scans of the timer */
 
 struct scan {
     struct net_task task;

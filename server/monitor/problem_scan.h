@@ -9,10 +9,11 @@
 #ifndef SERVER_MONITOR_PROBLEM_SCAN_H
 #define SERVER_MONITOR_PROBLEM_SCAN_H
 
+#include "base/duration.h"
 #include "net/loop.h"
 #include "server/monitor/problem_book.h"
 
-#define PROBLEM_SCAN_EVERY_NS INT64_C(10000000000)
+#define PROBLEM_SCAN_EVERY_NS (10 * NS_PER_SECOND)
 
 struct js_node;
 struct monitor;

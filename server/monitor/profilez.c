@@ -5,16 +5,17 @@
 #include "server/monitor/profile.h"
 #include "server/monitor/stacks.h"
 
+#include "base/duration.h"
+
 #include <midge/base64.h>
 #include <midge/duration.h>
 #include <midge/quote.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SECOND       INT64_C(1000000000)
-#define REQUEST_MAX  (15 * SECOND) /* of a request, which waits for its answer */
-#define HTTP_DEFAULT (30 * SECOND)
-#define HTTP_MAX     (300 * SECOND)
+#define REQUEST_MAX  (15 * NS_PER_SECOND) /* of a request, which waits for its answer */
+#define HTTP_DEFAULT (30 * NS_PER_SECOND)
+#define HTTP_MAX     (300 * NS_PER_SECOND)
 #define HEAP_ROOM    8192
 
 struct profilez_options {
@@ -31,7 +32,7 @@ static const struct row {
 } rows[] = {
     {"cpu",
      SOURCE_CPU,
-     {{{"samples", "count"}, {"cpu", "nanoseconds"}}, 2, {"cpu", "nanoseconds"}, SECOND / STACKS_HZ}},
+     {{{"samples", "count"}, {"cpu", "nanoseconds"}}, 2, {"cpu", "nanoseconds"}, NS_PER_SECOND / STACKS_HZ}},
     {"heap",
      SOURCE_HEAP,
      {{{"inuse_objects", "count"}, {"inuse_space", "bytes"}}, 2, {"space", "bytes"}, HEAP_STEP}},
@@ -201,7 +202,9 @@ static void read_query(struct query *q, void *into)
     o->name = query_string(q, "name");
     o->debug = query_int(q, "debug");
     int64_t seconds = query_int(q, "seconds");
-    o->duration = seconds <= 0 ? HTTP_DEFAULT : seconds < HTTP_MAX / SECOND ? seconds * SECOND : HTTP_MAX;
+    o->duration = seconds <= 0                         ? HTTP_DEFAULT
+                  : seconds < HTTP_MAX / NS_PER_SECOND ? seconds * NS_PER_SECOND
+                                                       : HTTP_MAX;
 }
 
 void view_profilez(struct view_request *a)

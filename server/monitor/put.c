@@ -1,10 +1,9 @@
 #include "server/monitor/put.h"
 
+#include "base/duration.h"
 #include "base/time_text.h"
 #include <midge/duration.h>
 #include <stdio.h>
-
-#define SECOND INT64_C(1000000000)
 
 void put_time(struct codec_json_writer *w, const char *key, int64_t ns)
 {
@@ -25,7 +24,7 @@ void put_uptime(struct codec_json_writer *w, const char *key, int64_t ns)
         char unit;
     } units[] = {{31536000, 'y'}, {86400, 'd'}, {3600, 'h'}, {60, 'm'}};
     char text[64];
-    int64_t left = ns < 0 ? 0 : ns / SECOND;
+    int64_t left = ns < 0 ? 0 : ns / NS_PER_SECOND;
     int len = 0;
     for (int i = 0; i < 4; i++) {
         if (len == 0 && left < units[i].seconds)

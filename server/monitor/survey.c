@@ -3,18 +3,18 @@
 
 #include "base/arena.h"
 #include "base/container_of.h"
+#include "base/duration.h"
 
 #include <assert.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SECOND INT64_C(1000000000)
 /* A survey is due after PAUSE_NS, and a further second for each MiB of replies. A reader who comes within
  * GRACE_NS after that starts the next one. Until that is complete, readers get the old one, so a server that
  * hangs delays nobody who polls. Without such a reader the survey is freed, and the next reader waits. */
-#define PAUSE_NS SECOND
-#define GRACE_NS (3 * SECOND)
+#define PAUSE_NS NS_PER_SECOND
+#define GRACE_NS (3 * NS_PER_SECOND)
 
 enum phase { IDLE, COPYING, QUERYING, MERGING };
 
@@ -133,7 +133,7 @@ static size_t drop_replies(struct surveyor *s)
 
 static void end_round(struct surveyor *s, bool succeeded)
 {
-    int64_t pause = PAUSE_NS + (int64_t)(drop_replies(s) >> 20) * SECOND;
+    int64_t pause = PAUSE_NS + (int64_t)(drop_replies(s) >> 20) * NS_PER_SECOND;
     struct survey *survey = s->next;
     struct survey_waiter *w = s->waiters;
     net_disarm(s->loop, &s->deadline);

@@ -9,13 +9,14 @@
 #include "server/monitor/survey_problems.h"
 
 #include "base/arena.h"
+#include "base/duration.h"
 #include "jetstream/config/js_time.h"
 
 #include <assert.h>
 #include <math.h>
 #include <stdlib.h>
 
-#define STARTING_NS INT64_C(10000000000) /* a younger group may still be electing its leader */
+#define STARTING_NS (10 * NS_PER_SECOND) /* a younger group may still be electing its leader */
 
 /* Exactly one of the four pointers is set. */
 struct sighting {

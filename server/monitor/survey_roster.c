@@ -5,13 +5,14 @@
 #include "server/monitor/survey_private.h"
 
 #include "base/arena.h"
+#include "base/duration.h"
 #include "fabric/view.h"
 #include "jetstream/raft_groups/manager.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#define FORGET_NS (900 * INT64_C(1000000000))
+#define FORGET_NS (900 * NS_PER_SECOND)
 
 struct survey_route {
     char name[256], id[64], ip[64];

@@ -2,6 +2,7 @@
 #include "jetstream/node/view.h"
 #include "server/monitor/varz.h"
 
+#include "base/duration.h"
 #include "client/urls.h"
 #include "fabric/fabric.h"
 #include "fabric/view.h"
@@ -15,8 +16,6 @@
 
 #include <stdio.h>
 
-#define SECOND INT64_C(1000000000)
-
 /* ---- what the process takes ---- */
 
 /* Over the time since the last look, but of a second at least. */
@@ -24,7 +23,7 @@ static double cpu_percent(struct monitor *m, int64_t used)
 {
     pthread_mutex_lock(&m->lock);
     int64_t now = env_mono_ns(m->config.host->env), passed = now - m->cpu_at;
-    if (passed >= SECOND) {
+    if (passed >= NS_PER_SECOND) {
         int64_t tenths = (used - m->cpu_used) * 1000 / passed;
         m->cpu = (double)tenths / 10;
         m->cpu_at = now;

@@ -10,8 +10,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define NS_PER_S INT64_C(1000000000)
-
 /* ---- asking ---- */
 
 char *ocsp_subject(X509 *cert)

@@ -1,5 +1,6 @@
 #include "server/ocsp/ocsp_cache.h"
 
+#include "base/duration.h"
 #include "base/errtext.h"
 #include "base/make_path.h"
 #include "base/s2.h"
@@ -13,7 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { FILE_MAX = 256 * 1024 * 1024, SECOND = 1000000000 };
+enum { FILE_MAX = 256 * 1024 * 1024 };
 #define NEVER "0001-01-01T00:00:00Z" /* Go's zero time */
 
 struct entry {
@@ -126,10 +127,10 @@ void ocsp_cache_put(struct ocsp_cache *c, const char *key, const char *subject, 
         return;
     struct entry e = {.status = a->status, .len = der.len, .subject = strdup(subject)};
     snprintf(e.key, sizeof e.key, "%s", key);
-    time_text(env_wall_ns(c->env) / SECOND * SECOND, e.cached_at);
+    time_text(env_wall_ns(c->env) / NS_PER_SECOND * NS_PER_SECOND, e.cached_at);
     snprintf(e.expires, sizeof e.expires, NEVER);
     if (a->until != 0)
-        time_text(a->until * SECOND, e.expires);
+        time_text(a->until * NS_PER_SECOND, e.expires);
     e.der = malloc(der.len + 1);
     if (e.subject == NULL || e.der == NULL) {
         free(e.subject);

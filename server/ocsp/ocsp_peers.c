@@ -2,11 +2,11 @@
  * asked. */
 #include "server/ocsp/ocsp_private.h"
 
+#include "base/duration.h"
+
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-#define NS_PER_S INT64_C(1000000000)
 
 struct peers {
     struct ocsp *ocsp;
@@ -36,7 +36,7 @@ struct chain_link {
 
 static bool is_current(const struct peers *p, const struct ocsp_response *a)
 {
-    int64_t seconds = env_wall_ns(p->ocsp->env) / NS_PER_S;
+    int64_t seconds = env_wall_ns(p->ocsp->env) / NS_PER_SECOND;
     double now = (double)seconds, skew = p->rules.skew_s;
     double until = a->until != 0 ? (double)a->until : (double)a->since + p->rules.ttl_s;
     return until >= now - skew && (double)a->since <= now + skew;

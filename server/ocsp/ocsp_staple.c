@@ -17,8 +17,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define NS_PER_S INT64_C(1000000000)
-
 enum {
     TIMEOUT_S = 30,
     PAST_S = 120,        /* the answer has run out already */
@@ -144,7 +142,7 @@ static bool is_current(const struct ocsp_response *a, int64_t now)
 
 static int64_t unix_now(const struct staple_watch *w)
 {
-    return env_wall_ns(w->owner->env) / NS_PER_S;
+    return env_wall_ns(w->owner->env) / NS_PER_SECOND;
 }
 
 static bool read_kept(struct staple_watch *w)
@@ -194,7 +192,7 @@ static bool fetch(struct staple_watch *w)
     } else if (!is_current(&a, unix_now(w))) {
         char text[TIME_TEXT_MAX];
         bool past = a.since <= unix_now(w);
-        time_text((past ? a.until : a.since) * NS_PER_S, text);
+        time_text((past ? a.until : a.since) * NS_PER_SECOND, text);
         snprintf(w->err, sizeof w->err, "invalid ocsp %s time: %s",
                  past ? "NextUpdate, is past" : "ThisUpdate, is future", text);
     } else if (keep(w, answer)) {
@@ -227,7 +225,7 @@ static void judge(struct staple_watch *w, const char *how)
         return;
     }
     if (w->answer.status == OCSP_GOOD) {
-        time_text(w->answer.until * NS_PER_S, until);
+        time_text(w->answer.until * NS_PER_SECOND, until);
         log_inf(o->log,
                 "%s OCSP status for %s certificate%s '%s': good, next update %s, checking again in %s", how,
                 kind, at, w->file, until, wait);
@@ -272,7 +270,7 @@ static void on_due(void *ctx)
             continue;
         w->busy = env_job(o->loop->el, &job) == 0;
         if (!w->busy)
-            w->due = o->loop->now + NS_PER_S;
+            w->due = o->loop->now + NS_PER_SECOND;
     }
     pthread_mutex_unlock(&o->lock);
     staples_arm(o);

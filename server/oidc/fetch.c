@@ -2,6 +2,7 @@
 
 #include "account/oidc/document.h"
 #include "base/config_tree.h"
+#include "base/duration.h"
 #include "base/errtext.h"
 #include "server/http/http_client.h"
 
@@ -9,7 +10,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#define TIMEOUT_NS INT64_C(10000000000)
+#define TIMEOUT_NS (10 * NS_PER_SECOND)
 
 enum { MEMORY_MAX = 16 * OIDC_KEY_SET_MAX };
 

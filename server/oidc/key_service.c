@@ -2,6 +2,7 @@
 
 #include "account/oidc/document.h"
 #include "base/container_of.h"
+#include "base/duration.h"
 #include "base/errtext.h"
 #include "server/oidc/fetch.h"
 #include "server/oidc/saved_keys.h"
@@ -11,9 +12,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SECOND        INT64_C(1000000000)
-#define RETRY_MAX_NS  (30 * SECOND)
-#define DEMAND_GAP_NS (10 * SECOND)
+#define RETRY_MAX_NS  (30 * NS_PER_SECOND)
+#define DEMAND_GAP_NS (10 * NS_PER_SECOND)
 
 /* The keys of one issuer. The service's lock guards the members, except where they say otherwise. */
 struct ring {
@@ -121,7 +121,7 @@ static void drop_rings(struct ring *list)
 
 static int64_t unix_time(const struct service *s)
 {
-    return env_wall_ns(s->env) / SECOND;
+    return env_wall_ns(s->env) / NS_PER_SECOND;
 }
 
 static void drop_old_keys(struct ring *r)
@@ -175,7 +175,7 @@ static void take_result(struct ring *r, struct oidc_keys *keys, const char *erro
                 oidc_keys_count(keys));
     snprintf(r->problem, sizeof r->problem, "%s", problem);
     r->fetches++;
-    r->pause = problem[0] == '\0' ? 0 : r->pause == 0 ? SECOND : 2 * r->pause;
+    r->pause = problem[0] == '\0' ? 0 : r->pause == 0 ? NS_PER_SECOND : 2 * r->pause;
     r->pause = r->pause < RETRY_MAX_NS ? r->pause : RETRY_MAX_NS;
     int64_t wait = r->pause > 0 && r->pause < r->issuer.keys.refresh ? r->pause : r->issuer.keys.refresh;
     r->due = env_mono_ns(r->service->env) + wait;
@@ -236,7 +236,7 @@ static void advance(void *ctx)
             const struct env_job job = {.work = fetch, .done = fetch_done, .ctx = r, .waits = true};
             r->may_load = r->keys == NULL;
             r->fetching = env_job(s->loop->el, &job) >= 0;
-            r->due = now + SECOND; /* in case there was no room for the job */
+            r->due = now + NS_PER_SECOND; /* in case there was no room for the job */
         }
         next = !r->fetching && r->due < next ? r->due : next;
     }
@@ -309,7 +309,7 @@ static bool demand(struct ring *r, int64_t seen)
     if (at >= r->due)
         return false;
     r->due = at;
-    r->next_demand = at + (r->issuer.keys.file.len > 0 ? SECOND : DEMAND_GAP_NS);
+    r->next_demand = at + (r->issuer.keys.file.len > 0 ? NS_PER_SECOND : DEMAND_GAP_NS);
     wake(r->service);
     return at == now;
 }

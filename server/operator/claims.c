@@ -1,13 +1,12 @@
 #include "server/operator/claims_private.h"
 
+#include "base/duration.h"
 #include "delivery/event.h"
 #include "net/await.h"
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SECOND INT64_C(1000000000)
-
-#define CATCH_UP_NS (SECOND / 20) /* for the interest of a server that has joined */
+#define CATCH_UP_NS (NS_PER_SECOND / 20) /* for the interest of a server that has joined */
 
 enum { REQUESTS_MAX = 4096, EXPIRY_S = 60 };
 #define REQUESTS_MAX_BYTES ((size_t)64 << 20)
@@ -198,7 +197,7 @@ static void free_task(struct jwt_account_task *task)
 static void on_expiry(void *ctx)
 {
     struct claims *c = ctx;
-    int64_t wait = EXPIRY_S * SECOND, ttl = c->resolver.ttl_ns / 2;
+    int64_t wait = EXPIRY_S * NS_PER_SECOND, ttl = c->resolver.ttl_ns / 2;
     struct jwt_account_task *task = calloc(1, sizeof *task);
     if (task != NULL) {
         task->run = run_expiry;
@@ -207,7 +206,8 @@ static void on_expiry(void *ctx)
             free(task);
     }
     wait = ttl > 0 && ttl < wait ? ttl : wait;
-    net_arm(c->loop, &c->expiry, c->loop->now + (wait < SECOND / 10 ? SECOND / 10 : wait), on_expiry, c);
+    net_arm(c->loop, &c->expiry, c->loop->now + (wait < NS_PER_SECOND / 10 ? NS_PER_SECOND / 10 : wait),
+            on_expiry, c);
 }
 
 struct sync {
@@ -242,7 +242,7 @@ static void on_sync(void *ctx)
 {
     struct claims *c = ctx;
     struct sync *s = calloc(1, sizeof *s);
-    int64_t wait = c->resolver.interval_ns > 0 ? c->resolver.interval_ns : 60 * SECOND;
+    int64_t wait = c->resolver.interval_ns > 0 ? c->resolver.interval_ns : 60 * NS_PER_SECOND;
     c->sync_retry = 4 * c->sync_retry < wait ? 4 * c->sync_retry : 0;
     wait = c->sync_retry > 0 ? c->sync_retry : wait;
     if (s != NULL) {
@@ -250,7 +250,8 @@ static void on_sync(void *ctx)
         if (!jwt_accounts_submit(c->jwt_accounts, &s->task))
             free(s);
     }
-    net_arm(c->loop, &c->sync, c->loop->now + (wait < SECOND / 10 ? SECOND / 10 : wait), on_sync, c);
+    net_arm(c->loop, &c->sync, c->loop->now + (wait < NS_PER_SECOND / 10 ? NS_PER_SECOND / 10 : wait),
+            on_sync, c);
 }
 
 /* This server may have missed a revocation while it was down or cut off. One request reaches only one server,
@@ -367,7 +368,7 @@ static void apply_resolver(struct claims *c)
     if (!has_dir)
         net_disarm(c->loop, &c->expiry);
     else if (new_kind || o->ttl_ns != old.ttl_ns)
-        net_arm(c->loop, &c->expiry, c->loop->now + SECOND, on_expiry, c);
+        net_arm(c->loop, &c->expiry, c->loop->now + NS_PER_SECOND, on_expiry, c);
     if (!has_dir)
         net_disarm(c->loop, &c->refresh);
     else if (new_kind || o->interval_ns != old.interval_ns)
@@ -375,7 +376,7 @@ static void apply_resolver(struct claims *c)
     if (!full)
         net_disarm(c->loop, &c->sync);
     else if (new_kind || o->interval_ns != old.interval_ns)
-        net_arm(c->loop, &c->sync, c->loop->now + (o->interval_ns > 0 ? o->interval_ns : 60 * SECOND),
+        net_arm(c->loop, &c->sync, c->loop->now + (o->interval_ns > 0 ? o->interval_ns : 60 * NS_PER_SECOND),
                 on_sync, c);
 }
 

@@ -2,6 +2,7 @@
 #include "server/operator/claims_private.h"
 #include "server/operator/resolver_url.h"
 
+#include "base/duration.h"
 #include "net/pending.h"
 
 #include <stdio.h>
@@ -10,7 +11,7 @@
 #define TIMEOUT_NS INT64_C(1900000000)
 /* How long a lookup goes on after every connection has returned an empty reply. One connection can lead to
  * many servers, and their number is not known. */
-#define STRAGGLERS_NS INT64_C(1000000000)
+#define STRAGGLERS_NS NS_PER_SECOND
 
 /* Ends a search that could not be made, so that its clients retry. */
 static void finish_busy(struct account_search *q)

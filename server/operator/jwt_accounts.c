@@ -1,6 +1,7 @@
 #include "net/await.h"
 #include "server/operator/jwt_accounts.h"
 
+#include "base/duration.h"
 #include "fabric/leaf/leaf_nodes.h"
 #include "identity/check.h"
 #include "identity/trust_count.h"
@@ -58,7 +59,7 @@ static struct log *log_of(const struct jwt_accounts *t)
 
 static int64_t seconds(const struct jwt_accounts *t)
 {
-    return env_wall_ns(t->config.host->env) / INT64_C(1000000000);
+    return env_wall_ns(t->config.host->env) / NS_PER_SECOND;
 }
 
 /* ---- what the log says of operators ---- */
@@ -564,7 +565,7 @@ static void arm(struct jwt_accounts *t)
     if (!t->busy && t->reader.backlog > 0)
         wait = QUIET_NS;
     if (next != 0 && next - seconds(t) <= INT32_MAX) {
-        int64_t left = next * INT64_C(1000000000) - env_wall_ns(t->config.host->env);
+        int64_t left = next * NS_PER_SECOND - env_wall_ns(t->config.host->env);
         left = left > MOMENT_NS ? left : MOMENT_NS;
         wait = left < wait ? left : wait;
     }

@@ -2,6 +2,7 @@
 #include "server/operator/resolver.h"
 
 #include "base/array.h"
+#include "base/duration.h"
 #include "base/errtext.h"
 #include "delivery/event.h"
 #include "server/process/parallel_for.h"
@@ -515,7 +516,7 @@ struct jwt *resolver_load(struct resolver *r, slice account, int64_t now, char e
 static bool has_expired(const struct resolver *r, const struct kept *k, int64_t now)
 {
     if (r->o.kind == OPT_RESOLVER_CACHE && r->o.ttl_ns > 0)
-        return k->used + r->o.ttl_ns / INT64_C(1000000000) <= now;
+        return k->used + r->o.ttl_ns / NS_PER_SECOND <= now;
     return k->expires > 0 && k->expires < now;
 }
 

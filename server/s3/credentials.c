@@ -8,7 +8,7 @@
 #include <arpa/inet.h>
 #include <strings.h>
 
-#define TIMEOUT (5 * S3_SECOND)
+#define TIMEOUT (5 * NS_PER_SECOND)
 
 enum { DOCUMENT_MAX = 1 << 20, LOOPBACK_NET = 127 };
 

@@ -11,9 +11,9 @@
 #include <strings.h>
 #include <time.h>
 
-#define TIMEOUT      (10 * S3_SECOND)
-#define RENEW_BEFORE (900 * S3_SECOND)
-#define RENEW_APART  (10 * S3_SECOND)
+#define TIMEOUT      (10 * NS_PER_SECOND)
+#define RENEW_BEFORE (900 * NS_PER_SECOND)
+#define RENEW_APART  (10 * NS_PER_SECOND)
 #define PAUSE_NS     50000000L /* before the second attempt */
 
 enum {
@@ -160,8 +160,8 @@ static bool attempt(struct s3 *s, struct call *c, struct bucket_error *e)
         .content_type = type,
         .body = c->body,
         .timeout_ns = TIMEOUT,
-        .stall_ns =
-            TIMEOUT + (int64_t)((c->body.len < BUFFERED ? c->body.len : BUFFERED) / SLOWEST_RATE) * S3_SECOND,
+        .stall_ns = TIMEOUT + (int64_t)((c->body.len < BUFFERED ? c->body.len : BUFFERED) / SLOWEST_RATE) *
+                                  NS_PER_SECOND,
         .max_body = c->expected + REPLY_MAX,
         .cancelled = &s->cancelled,
         .method = c->method,
@@ -182,7 +182,7 @@ static bool adjust_clock(struct s3 *s, const char *date)
     struct tm tm = {0};
     if (strptime(date, "%a, %d %b %Y %H:%M:%S GMT", &tm) == NULL || tm.tm_year < 100 || tm.tm_year > 300)
         return false;
-    atomic_store(&s->clock_offset, (int64_t)timegm(&tm) * S3_SECOND - env_wall_ns(s->config.env));
+    atomic_store(&s->clock_offset, (int64_t)timegm(&tm) * NS_PER_SECOND - env_wall_ns(s->config.env));
     return true;
 }
 

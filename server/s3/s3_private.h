@@ -2,13 +2,13 @@
 #ifndef SERVER_S3_PRIVATE_H
 #define SERVER_S3_PRIVATE_H
 
+#include "base/duration.h"
 #include "base/log.h"
 #include "server/http/http_client.h"
 #include "server/s3/s3.h"
 
 #include <stdio.h>
 
-#define S3_SECOND  INT64_C(1000000000)
 #define S3_TEXT(s) (int)(s).len, (const char *)slice_ptr(s)
 
 enum { S3_KEY_MAX = 256, S3_TOKEN_MAX = 8192, S3_HASH_TEXT = 65 }; /* with the NUL */

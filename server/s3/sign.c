@@ -108,7 +108,7 @@ void s3_sign(const struct s3_signed *r, const struct s3_credentials *c, struct b
     const char *family = r->for_google ? "GOOG4" : "AWS4", *service = r->for_google ? "storage" : "s3",
                *kind = r->for_google ? "goog4_request" : "aws4_request";
     struct tm tm;
-    const time_t seconds = (time_t)(r->time / S3_SECOND);
+    const time_t seconds = (time_t)(r->time / NS_PER_SECOND);
     strftime(stamp, sizeof stamp, "%Y%m%dT%H%M%SZ", gmtime_r(&seconds, &tm));
 
     s3_printf(&text, "%s\n%.*s\n%.*s\n", r->method, S3_TEXT(r->path), S3_TEXT(r->query));

@@ -3,13 +3,15 @@
 #include "base/json_alloc.h"
 #include "server/config/options.h"
 #include "server/system/system_private.h"
+
+#include "base/duration.h"
 #include <stdlib.h>
 
 #define SILENCE INT64_C(75000000000) /* ns: they tell every 30 s while there are some */
 
 /* ns that an account may stay over its limit here before established clients are closed. The server that let
  * the newcomer in closes it meanwhile. */
-#define GRACE INT64_C(1000000000)
+#define GRACE NS_PER_SECOND
 
 struct sender {
     slice id, cluster;

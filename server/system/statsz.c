@@ -3,6 +3,7 @@
 #include "fabric/gateway/gateway_view.h"
 #include "server/system/system_private.h"
 
+#include "base/duration.h"
 #include "server/process/processors.h"
 #include "base/time_text.h"
 #include "server/monitor/varz.h"
@@ -11,7 +12,7 @@
 #include <stdlib.h>
 
 #define FIRST_WAIT INT64_C(250000000)
-#define LAST_WAIT  INT64_C(10000000000)
+#define LAST_WAIT  (10 * NS_PER_SECOND)
 
 /* ---- what /varz shows, too ---- */
 

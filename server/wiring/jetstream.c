@@ -1,5 +1,6 @@
 #include "server/wiring/jetstream.h"
 
+#include "base/duration.h"
 #include "fabric/gateway/gateways.h"
 #include "fabric/leaf/leaf_nodes.h"
 #include "base/mounts.h"
@@ -21,7 +22,7 @@
 #define MEMORY_UNKNOWN (INT64_C(256) << 20)
 #define BUFFERED_MSGS  100000
 #define BUFFERED_SIZE  ((size_t)128 << 20)
-#define SYNC_INTERVAL  (INT64_C(120) * 1000000000)
+#define SYNC_INTERVAL  (120 * NS_PER_SECOND)
 
 /* Three quarters of what the process may use. */
 static int64_t memory_for_streams(struct log *log)

@@ -1,5 +1,6 @@
 #include "server/wiring/mqtt.h"
 
+#include "base/duration.h"
 #include "base/errtext.h"
 #include "jetstream/node/view.h"
 #include "jetstream/raft_groups/peer_clocks.h"
@@ -10,7 +11,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SECOND       INT64_C(1000000000)
 #define REPLICAS_MAX 3
 
 struct mqtt_server {
@@ -87,8 +87,8 @@ static struct mqtt_settings settings_of(const struct mqtt_server *s, const struc
         .ack_when_stream_full = m->ack_when_stream_full,
         .confirmed = m->confirmed_subjects.items,
         .confirmed_count = m->confirmed_subjects.count,
-        .ack_wait = m->ack_wait_ns > 0 ? m->ack_wait_ns : 30 * SECOND,
-        .api_timeout = m->api_timeout_ns > 0 ? m->api_timeout_ns : 30 * SECOND,
+        .ack_wait = m->ack_wait_ns > 0 ? m->ack_wait_ns : 30 * NS_PER_SECOND,
+        .api_timeout = m->api_timeout_ns > 0 ? m->api_timeout_ns : 30 * NS_PER_SECOND,
         .max_ack_pending = m->max_ack_pending > 0 ? (uint32_t)m->max_ack_pending : 1024,
         .max_filters = m->max_filters > 0 && m->max_filters < UINT32_MAX ? (uint32_t)m->max_filters : 10000,
         .alone = alone,

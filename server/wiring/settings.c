@@ -18,7 +18,7 @@
 #define DEFAULT_CONTROL_LINE 4096
 #define DEFAULT_PING_NS      INT64_C(120000000000)
 #define DEFAULT_PING_MAX     2
-#define DEFAULT_WRITE_NS     INT64_C(10000000000)
+#define DEFAULT_WRITE_NS     (10 * NS_PER_SECOND)
 #define DEFAULT_TIMEOUT_NS   INT64_C(2000000000)
 
 static int64_t above_0(int64_t n, int64_t otherwise)
@@ -368,7 +368,7 @@ struct accounts *settings_accounts(const struct options *o, struct client_host *
     struct accounts *t = NULL;
     if (arena != NULL &&
         (jwt_accounts == NULL ||
-         jwt_account_set_describe(jwt_accounts, env_wall_ns(h->env) / INT64_C(1000000000), arena, &config)) &&
+         jwt_account_set_describe(jwt_accounts, env_wall_ns(h->env) / NS_PER_SECOND, arena, &config)) &&
         jetstream_map_domain(o, &config, arena))
         t = accounts_new(&config, old, r, err, SETTINGS_ERROR_MAX);
     else

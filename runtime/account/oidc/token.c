@@ -1,11 +1,12 @@
 #include "account/oidc/token.h"
 
+#include "base/duration.h"
+
 #include <inttypes.h>
 #include <midge/base64.h>
 #include <stdio.h>
 #include <strings.h>
 
-#define SECOND   INT64_C(1000000000)
 #define TIME_MAX 1e15 /* seconds; later times count as this one */
 
 enum { SHAPE_MIN = 80 }; /* A signature alone is longer. */
@@ -280,7 +281,7 @@ static bool read_time(struct oidc_token *t, const char *name, double *seconds)
 static bool check_times(struct oidc_token *t, const struct oidc_issuer *issuer, int64_t now)
 {
     double expires = -1, begins = 0, issued = 0;
-    int64_t latest_begin = now + issuer->clock_skew / SECOND;
+    int64_t latest_begin = now + issuer->clock_skew / NS_PER_SECOND;
     if (!read_time(t, "exp", &expires) || !read_time(t, "nbf", &begins) || !read_time(t, "iat", &issued))
         return false;
     if (expires < 0)

@@ -2,11 +2,10 @@
 #include "fabric/gateway/gateway_private.h"
 
 #include "base/container_of.h"
+#include "base/duration.h"
 
 #include <stdio.h>
 #include <stdlib.h>
-
-#define SECOND INT64_C(1000000000)
 
 /* ---- addresses ---- */
 
@@ -247,8 +246,8 @@ void clusters_start(struct gateways *gs)
                                       .log = o->params.log,
                                       .loops = o->params.loops,
                                       .reports = o->params.dial_reports,
-                                      .wait = SECOND,
-                                      .timeout = SECOND,
+                                      .wait = NS_PER_SECOND,
+                                      .timeout = NS_PER_SECOND,
                                       .backoff = o->backoff,
                                       .rounds = true,
                                       .connected = gateway_dialled,
@@ -263,7 +262,7 @@ void clusters_start(struct gateways *gs)
     }
     pthread_mutex_unlock(&gs->lock);
     /* The servers of this cluster find each other first, and tell where all of them are. */
-    net_arm(l, &gs->begin_timer, l->now + SECOND, begin, gs);
+    net_arm(l, &gs->begin_timer, l->now + NS_PER_SECOND, begin, gs);
 }
 
 void clusters_stop(struct gateways *gs)

@@ -6,10 +6,11 @@
 #include "fabric/traced.h"
 
 #include "account/loader.h"
+#include "base/duration.h"
 
 #include <stdlib.h>
 
-#define RECENT (2 * INT64_C(1000000000)) /* ns until other clusters have heard of a subscription */
+#define RECENT (2 * NS_PER_SECOND) /* ns until other clusters have heard of a subscription */
 
 /* ---- to the peer ---- */
 

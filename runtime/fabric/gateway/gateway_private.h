@@ -13,11 +13,12 @@
 #define FABRIC_GATEWAY_PRIVATE_H
 
 #include "base/container_of.h"
+#include "base/duration.h"
 #include "delivery/mapped_reply.h"
 #include "fabric/gateway/gateway_hooks.h"
 #include <midge/gateway.h>
 
-#define GATEWAY_PING_INTERVAL_MAX (15 * INT64_C(1000000000)) /* the longest ping interval, in ns */
+#define GATEWAY_PING_INTERVAL_MAX (15 * NS_PER_SECOND) /* the longest ping interval, in ns */
 
 struct gateway_hash {
     char text[MAPPED_REPLY_HASH + 1];

@@ -2,10 +2,9 @@
 
 #include "account/certmap.h"
 #include "base/container_of.h"
+#include "base/duration.h"
 #include "websocket/websocket.h"
 #include <stdlib.h>
-
-#define SECOND INT64_C(1000000000)
 
 static void init(struct link *l)
 {
@@ -54,7 +53,7 @@ void leaf_await_info(struct leaf *f)
     int64_t tunnel = r->proxy.host.len == 0 ? 0
                      : r->proxy_timeout > 0 ? r->proxy_timeout
                                             : f->link.dial->timeout;
-    leaf_await(f, tunnel + (r->first_info_timeout > 0 ? r->first_info_timeout : SECOND));
+    leaf_await(f, tunnel + (r->first_info_timeout > 0 ? r->first_info_timeout : NS_PER_SECOND));
 }
 
 static void begin(struct link *l)

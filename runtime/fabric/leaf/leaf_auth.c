@@ -2,6 +2,7 @@
 
 #include "account/certmap.h"
 #include "base/container_of.h"
+#include "base/duration.h"
 #include "client/callout_ask.h"
 #include "fabric/leaf/leaf_private.h"
 
@@ -437,7 +438,7 @@ void leaf_authenticate(struct leaf *f, struct leaf_check *c)
                                        .proxy_sig = said->proxy_sig,
                                        .jwt = said->jwt,
                                        .address = f->link.ip,
-                                       .now = env_wall_ns(f->link.params->env) / INT64_C(1000000000),
+                                       .now = env_wall_ns(f->link.params->env) / NS_PER_SECOND,
                                        .nonce = slice_make(f->nonce, sizeof f->nonce),
                                        .connection_type = f->link.websocket ? ACCOUNT_CONN_LEAFNODE_WS
                                                                             : ACCOUNT_CONN_LEAFNODE};
@@ -497,7 +498,7 @@ void leaf_reauthenticate(struct leaf *f)
     c->auth = (struct auth){.verdict = AUTH_REFUSED};
     c->fetched = c->asked = false;
     c->again = true;
-    c->request.now = env_wall_ns(f->link.params->env) / INT64_C(1000000000);
+    c->request.now = env_wall_ns(f->link.params->env) / NS_PER_SECOND;
     c->request.tls_map = leaf_inbound_state_of(f)->inbound.tls_map;
     snprintf(c->request.proxy, sizeof c->request.proxy, "%s", f->proxy);
     attempt(c, false);

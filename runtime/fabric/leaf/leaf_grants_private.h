@@ -7,13 +7,14 @@
 #ifndef FABRIC_LEAF_GRANTS_PRIVATE_H
 #define FABRIC_LEAF_GRANTS_PRIVATE_H
 
+#include "base/duration.h"
 #include "base/table.h"
 
 enum {
     LEAF_GRANTS_BYTES = 8 << 20,       /* the grants of one direction never take more memory */
     LEAF_GRANTS_IDLE_BYTES = 64 << 10, /* above this, grants are dropped after LEAF_GRANTS_IDLE_NS */
 };
-#define LEAF_GRANTS_IDLE_NS (600 * INT64_C(1000000000))
+#define LEAF_GRANTS_IDLE_NS (600 * NS_PER_SECOND)
 
 /* Starts as {.table.seed = random}. */
 struct leaf_grants {

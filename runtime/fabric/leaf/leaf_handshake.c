@@ -3,11 +3,13 @@
 #include "fabric/leaf/leaf_private.h"
 #include "fabric/link/no_memory.h"
 
+#include "base/duration.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
-#define ANSWER        (2 * INT64_C(1000000000)) /* ns for a hub to answer CONNECT */
-#define STRINGS(json) (4 * (json).len + 1024)   /* room for the strings of a document */
+#define ANSWER        (2 * NS_PER_SECOND)     /* ns for a hub to answer CONNECT */
+#define STRINGS(json) (4 * (json).len + 1024) /* room for the strings of a document */
 
 static void keep(char *to, size_t size, slice text)
 {

@@ -29,6 +29,7 @@
 
 #include "account/principal.h"
 #include "base/container_of.h"
+#include "base/duration.h"
 #include "delivery/import_stream.h"
 #include "fabric/leaf/leaf_auth_private.h"
 #include "fabric/leaf/leaf_grants_private.h"
@@ -191,8 +192,8 @@ struct leaf_nodes {
 /* ---- leaf.c ---- */
 
 /* Extra reconnect delays in ns, for leaf_hold. */
-#define LEAF_HOLD         (30 * INT64_C(1000000000))
-#define LEAF_HOLD_VERSION (5 * INT64_C(1000000000))
+#define LEAF_HOLD         (30 * NS_PER_SECOND)
+#define LEAF_HOLD_VERSION (5 * NS_PER_SECOND)
 
 /* Starts a timeout of `ns` for the hub's next step in the handshake. */
 void leaf_await(struct leaf *f, int64_t ns);

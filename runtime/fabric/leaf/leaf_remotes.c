@@ -3,11 +3,12 @@
 
 #include "base/arena.h"
 #include "base/container_of.h"
+#include "base/duration.h"
 #include "identity/jwt.h"
 
 #include <stdlib.h>
 
-#define HUB_TIMEOUT (60 * INT64_C(1000000000)) /* each step has a shorter one */
+#define HUB_TIMEOUT (60 * NS_PER_SECOND) /* each step has a shorter one */
 
 /* ---- a copy: the configuration may go ---- */
 

@@ -2,6 +2,7 @@
 
 #include "base/address.h"
 #include "base/container_of.h"
+#include "base/duration.h"
 #include "base/errtext.h"
 #include "net/addr.h"
 
@@ -9,7 +10,7 @@
 #include <errno.h>
 #include <stdio.h>
 
-#define WAIT_MAX (30 * INT64_C(1000000000))
+#define WAIT_MAX (30 * NS_PER_SECOND)
 #define JITTER   INT64_C(100000000)
 
 static void attempt(void *ctx);

@@ -16,9 +16,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SECOND INT64_C(1000000000)
-#define LINGER SECOND
-#define DOUBT  (3 * SECOND) /* that a doubted peer has for its PONG, beyond two round trips */
+#define LINGER NS_PER_SECOND
+#define DOUBT  (3 * NS_PER_SECOND) /* that a doubted peer has for its PONG, beyond two round trips */
 
 #define SINK_MIN 8192 /* payloads from here on are read straight into a body */
 
@@ -200,7 +199,7 @@ static bool needs_no_ping(const struct link *l)
 {
     int64_t now = l->conn.loop->now;
     return l->kind->skips_pings && l->dial == NULL && l->lively > 0 && now - l->lively < ping_interval(l) &&
-           atomic_load_explicit(&l->rtt, memory_order_relaxed) > 0 && now - l->pinged < 3600 * SECOND;
+           atomic_load_explicit(&l->rtt, memory_order_relaxed) > 0 && now - l->pinged < 3600 * NS_PER_SECOND;
 }
 
 static void on_ping_due(void *ctx)
@@ -236,7 +235,7 @@ static void arm_ping(struct link *l, int64_t wait)
 /* The first one comes soon, as it measures the way; and not from all servers at once. */
 static void begin_pinging(struct link *l)
 {
-    int64_t wait = ping_interval(l) < SECOND ? ping_interval(l) : SECOND;
+    int64_t wait = ping_interval(l) < NS_PER_SECOND ? ping_interval(l) : NS_PER_SECOND;
     uint32_t random;
     env_random(l->params->env, &random, sizeof random);
     arm_ping(l, wait + wait / 5 * (random % 1000) / 1000);

@@ -5,6 +5,7 @@
  * behind. No note ends a pace: it expires. */
 #include "fabric/link/link_private.h"
 
+#include "base/duration.h"
 #include "base/hash.h"
 
 #include <midge/subject.h>
@@ -27,7 +28,7 @@
  * accounts too, so it earns a pause only by being read: a tenth of the time, and at most a second in reserve.
  */
 #define URGENT_PAUSE_MAX INT64_C(50000000)
-#define PAUSE_RESERVE    INT64_C(1000000000)
+#define PAUSE_RESERVE    NS_PER_SECOND
 enum { TIME_PER_PAUSE = 10 };
 
 enum { HEARD_MAX = 16, TEXT_MAX = 2 * PACING_FILTER_MAX };

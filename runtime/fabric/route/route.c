@@ -1,5 +1,6 @@
 #include "fabric/route/route.h"
 
+#include "base/duration.h"
 #include "fabric/leaf/leaf_hooks.h"
 
 #include <stdlib.h>
@@ -117,7 +118,7 @@ static const struct link_kind kind = {.name = "Route",
                                       .size = sizeof(struct route),
                                       .dialect = CODEC_ROUTE,
                                       .delivery = DELIVERY_ROUTE,
-                                      .ping_interval_max = 30 * INT64_C(1000000000),
+                                      .ping_interval_max = 30 * NS_PER_SECOND,
                                       .begin = begin,
                                       .on_connect = route_on_connect,
                                       .on_info = route_on_info,

@@ -2,10 +2,10 @@
 #include "fabric/route/route.h"
 #include "codec/bytes.h"
 
+#include "base/duration.h"
+
 #include <stdio.h>
 #include <stdlib.h>
-
-#define SECOND INT64_C(1000000000)
 
 static bool needless(struct dial *d)
 {
@@ -124,8 +124,8 @@ void servers_start(struct fabric *f)
                                      .reports = o->params.dial_reports,
                                      .error = "Error trying to connect to route",
                                      .trying = "Trying to connect to route on",
-                                     .wait = SECOND,
-                                     .timeout = SECOND,
+                                     .wait = NS_PER_SECOND,
+                                     .timeout = NS_PER_SECOND,
                                      .backoff = o->backoff,
                                      .connected = route_dialled,
                                      .needless = needless};

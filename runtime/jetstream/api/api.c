@@ -4,6 +4,8 @@
 #include "jetstream/api/screen.h"
 #include "base/hash.h"
 #include "codec/bytes.h"
+
+#include "base/duration.h"
 #include <assert.h>
 #include <midge/headers.h>
 #include <midge/subject.h>
@@ -11,8 +13,7 @@
 #include <stdlib.h>
 
 enum { MAX_INFLIGHT = 10000 };
-#define SECOND      INT64_C(1000000000)
-#define ERROR_DELAY (SECOND / 2)
+#define ERROR_DELAY (NS_PER_SECOND / 2)
 
 struct js_api *js_api_new(const struct js_api_options *options)
 {
@@ -123,7 +124,7 @@ static void lose(struct js_api *api, int64_t now)
 {
     char line[96];
     api->lost++;
-    if (now >= api->told && now - api->told < SECOND) /* the wall clock may have stepped back */
+    if (now >= api->told && now - api->told < NS_PER_SECOND) /* the wall clock may have stepped back */
         return;
     snprintf(line, sizeof(line), "JetStream API queue limit reached, dropping %zu requests", api->lost);
     api->options.sink.log(api->options.sink.ctx, 2, line);

@@ -3,10 +3,10 @@
 #include "base/time_text.h"
 #include "base/timestamp.h"
 #include "store/store.h"
+
+#include "base/duration.h"
 #include <midge/quote.h>
 #include <time.h>
-
-enum { SECOND = 1000000000 };
 
 #define ZERO_SECONDS INT64_C(-62135596800)       /* 0001-01-01T00:00:00Z */
 #define LAYOUT       "2006-01-02T15:04:05Z07:00" /* what Go calls the form of these texts */
@@ -16,7 +16,7 @@ int64_t js_time_ns(struct js_time t)
     int64_t ns;
     if (js_time_is_zero(t))
         return STORE_TIME_NONE;
-    if (__builtin_mul_overflow(t.seconds, (int64_t)SECOND, &ns) ||
+    if (__builtin_mul_overflow(t.seconds, (int64_t)NS_PER_SECOND, &ns) ||
         __builtin_add_overflow(ns, (int64_t)t.nanos, &ns) || ns == STORE_TIME_NONE)
         return t.seconds < 0 ? STORE_TIME_NONE + 1 : INT64_MAX;
     return ns;
@@ -26,8 +26,8 @@ struct js_time js_time_at(int64_t ns)
 {
     if (ns == STORE_TIME_NONE)
         return (struct js_time){.seconds = ZERO_SECONDS};
-    int64_t seconds = ns / SECOND, nanos = ns % SECOND;
-    return nanos < 0 ? (struct js_time){.seconds = seconds - 1, .nanos = (int32_t)(nanos + SECOND)}
+    int64_t seconds = ns / NS_PER_SECOND, nanos = ns % NS_PER_SECOND;
+    return nanos < 0 ? (struct js_time){.seconds = seconds - 1, .nanos = (int32_t)(nanos + NS_PER_SECOND)}
                      : (struct js_time){.seconds = seconds, .nanos = (int32_t)nanos};
 }
 

@@ -6,9 +6,9 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#define EPHEMERAL_TIMEOUT (5 * SEC)
-#define INACTIVE_REPEAT   (30 * SEC)
-#define FLOOR_CHECK       (60 * SEC)
+#define EPHEMERAL_TIMEOUT (5 * NS_PER_SECOND)
+#define INACTIVE_REPEAT   (30 * NS_PER_SECOND)
+#define FLOOR_CHECK       (60 * NS_PER_SECOND)
 
 /* While it runs, nobody is to be woken: the end of consumer_run says when. */
 #define RUNNING INT64_MIN
@@ -113,7 +113,7 @@ void flush_soon(struct consumer *c, int64_t now)
 void consumer_adopt_times(struct consumer_store *s, int64_t wall)
 {
     int64_t written_at = consumer_store_state(s)->written_at;
-    if (wall > 0 && written_at - wall > SEC)
+    if (wall > 0 && written_at - wall > NS_PER_SECOND)
         consumer_store_shift_times(s, wall - written_at);
 }
 
@@ -382,7 +382,7 @@ static void go_on(struct consumer *c, int64_t now)
     if (state_of(c)->redelivered.count > 0)
         set_timer(c, TIMER_FLOOR, now);
     if (state_of(c)->pending.count > 0) {
-        int64_t wait = span(c->config.ack_wait), first = jitter(c, now + 500 * MS, SEC);
+        int64_t wait = span(c->config.ack_wait), first = jitter(c, now + 500 * MS, NS_PER_SECOND);
         expect_all(c, wait < first - now ? now + wait : first);
         set_timer(c, TIMER_FLOOR, now);
     }

@@ -7,6 +7,7 @@
 #ifndef JETSTREAM_CONSUMER_PRIVATE_H
 #define JETSTREAM_CONSUMER_PRIVATE_H
 
+#include "base/duration.h"
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/js_time.h"
 #include "jetstream/consumer/consumer.h"
@@ -15,12 +16,11 @@
 #include "base/names.h"
 #include "jetstream/consumer/seq_queue.h"
 
-#define MS  INT64_C(1000000)
-#define SEC INT64_C(1000000000)
+#define MS INT64_C(1000000)
 
 /* Durations from a configuration or a client are clamped to this, so that adding them to a time cannot
  * overflow. */
-#define SPAN_MAX (INT64_C(100) * 365 * 24 * 3600 * SEC)
+#define SPAN_MAX (INT64_C(100) * 365 * 24 * 3600 * NS_PER_SECOND)
 
 #define PIN_ID          22 /* characters of a pin, and of an advisory's id */
 #define NO_LIMIT        1000000

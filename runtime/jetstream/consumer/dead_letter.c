@@ -19,10 +19,10 @@
 
 #define FLIGHTS       64        /* copies that wait for their PubAcks */
 #define FLIGHT_BYTES  (8 << 20) /* no further copy starts above this */
-#define REPLY_TIMEOUT (5 * SEC)
+#define REPLY_TIMEOUT (5 * NS_PER_SECOND)
 #define BACKOFF_MIN   (100 * MS)
-#define BACKOFF_MAX   (2 * SEC)
-#define REPORT_APART  (30 * SEC)
+#define BACKOFF_MAX   (2 * NS_PER_SECOND)
+#define REPORT_APART  (30 * NS_PER_SECOND)
 #define OMIT_FROM     64    /* bytes; a smaller message is not the reason that its copy is too large */
 #define OMIT_AFTER    3     /* copies that a subscriber exists for and no connection took */
 #define DETAILS_MAX   16384 /* reasons of clients that are kept at a time */
@@ -482,7 +482,7 @@ static uint64_t next_to_send(struct dead_letters *d, int64_t now)
 void dead_letters_run(struct consumer *c, int64_t now, unsigned budget)
 {
     if (!open_queues(c)) {
-        run_at(c, now + SEC);
+        run_at(c, now + NS_PER_SECOND);
         return;
     }
     struct dead_letters *d = c->dead;

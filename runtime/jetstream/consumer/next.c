@@ -28,7 +28,7 @@ void wait_for_store(struct consumer *c, enum store_rc rc, int64_t now)
     if (c->fetching)
         return;
     consumer_log(c, 3, "could not read its stream: %s", store_rc_text(rc));
-    set_timer(c, TIMER_READY, now + SEC);
+    set_timer(c, TIMER_READY, now + NS_PER_SECOND);
 }
 
 void consumer_fetched(struct consumer *c)

@@ -2,7 +2,7 @@
 
 #include "jetstream/consumer/consumer_private.h"
 
-#define UNREAD_AFTER      (60 * SEC)
+#define UNREAD_AFTER      (60 * NS_PER_SECOND)
 #define EXHAUSTED_COUNTED 1000 /* redelivered messages that a scan looks at */
 #define MARKS_SKIPPED     16   /* in the search for the oldest unacknowledged message */
 
@@ -75,14 +75,14 @@ static uint64_t oldest_unacked(const struct consumer *c)
  * second attempt, as after a restart, and a worker that has asked for a delay is alive. */
 static bool has_failed_attempts(const struct consumer *c, uint64_t seq)
 {
-    uint64_t allowed = ack_wait_of(c, seq) > PROBLEM_STALL_SECONDS * SEC ? 1 : 0;
+    uint64_t allowed = ack_wait_of(c, seq) > PROBLEM_STALL_SECONDS * NS_PER_SECOND ? 1 : 0;
     return redeliveries_of(c, seq) > allowed && remark_on(c, REMARK_DELAYED, seq).a == 0;
 }
 
 static bool awaits_planned_retry(const struct consumer *c, uint64_t seq)
 {
     return (c->config.backoff.count > 0 || remark_on(c, REMARK_DELAYED, seq).a != 0) &&
-           ack_wait_of(c, seq) >= problem_table[PROBLEM_MESSAGE_STUCK].delay * SEC / 2;
+           ack_wait_of(c, seq) >= problem_table[PROBLEM_MESSAGE_STUCK].delay * NS_PER_SECOND / 2;
 }
 
 /* The stamps restart the rows' delays whenever the consumer makes progress. */
@@ -92,7 +92,7 @@ static void find_late_acks(const struct consumer *c, struct finding about, const
     bool is_late = seq != 0 && has_failed_attempts(c, seq);
     about.stamp = (uint64_t)c->last_ack + c->progress_reports;
     if (order_is_full(c) &&
-        (is_late || state_of(c)->held > 0 || longest_ack_wait(c) <= PROBLEM_STALL_SECONDS * SEC))
+        (is_late || state_of(c)->held > 0 || longest_ack_wait(c) <= PROBLEM_STALL_SECONDS * NS_PER_SECOND))
         problem_report(sink, PROBLEM_LOOK_AHEAD_FULL, about, "%llu messages wait for their keys",
                        (unsigned long long)state_of(c)->waiting);
     if (is_late && is_at_ack_limit(c) && num_pending(c) > 0)

@@ -127,7 +127,7 @@ static bool is_there(struct consumer *c, const struct consumer_request *r, const
 /* ---- it may ---- */
 
 /* A client that mistakes seconds for nanoseconds must not keep a thread busy. */
-#define HEARTBEAT_MIN (SEC / 1000)
+#define HEARTBEAT_MIN (NS_PER_SECOND / 1000)
 
 static struct request *make_request(const struct codec_pull *p, slice reply, int64_t now)
 {
@@ -161,7 +161,7 @@ static void take(struct consumer *c, const struct consumer_request *asked, const
                  int64_t now)
 {
     int64_t most = c->config.max_waiting;
-    if (most > 0 && c->waiting.count >= most && now - c->waiting.swept > SEC) {
+    if (most > 0 && c->waiting.count >= most && now - c->waiting.swept > NS_PER_SECOND) {
         c->waiting.swept = now;
         (void)waiting_sweep(c, false, now);
     }

@@ -13,10 +13,13 @@
 /* One probe can open the window this far. Then it only doubles, because both requests can still arrive
  * together. */
 #define REMOTE_WINDOW_LEAP (64 << 10)
-#define REMOTE_QUEUEING    (SEC / 2) /* what one window may add to a round trip */
-#define LONGEST_PATH       (2 * SEC) /* A longer round trip includes a queue, or its reply is not permitted. */
-#define LONGEST_QUEUE      (5 * SEC) /* No window grows beyond this round trip, which many copies share. */
-#define CROWDED_MAX        (2 * SEC) /* From this round trip on, the other traffic may be other copies. */
+#define REMOTE_QUEUEING    (NS_PER_SECOND / 2) /* what one window may add to a round trip */
+/* A longer round trip includes a queue, or its reply is not permitted. */
+#define LONGEST_PATH (2 * NS_PER_SECOND)
+/* No window grows beyond this round trip, which many copies share. */
+#define LONGEST_QUEUE (5 * NS_PER_SECOND)
+/* From this round trip on, the other traffic may be other copies. */
+#define CROWDED_MAX (2 * NS_PER_SECOND)
 /* A request that a probe follows must leave in a write of its own. In one compressed block or TLS record with
  * the messages, it would arrive with the probe. */
 #define HEAD_START (10 * MS)
@@ -293,7 +296,7 @@ static void fill_bucket(struct consumer *c, int64_t now)
 {
     int64_t passed = now > c->rate_at ? now - c->rate_at : 0;
     uint64_t bytes_a_second = c->config.rate_limit_bps / 8;
-    double more = (double)passed / (double)SEC * (double)bytes_a_second;
+    double more = (double)passed / (double)NS_PER_SECOND * (double)bytes_a_second;
     double room = (double)(burst(c) - c->rate_tokens);
     if (more < 1 && room >= 1)
         return; /* too short a time to count */
@@ -310,7 +313,7 @@ static int64_t rate_allows(struct consumer *c, size_t size, int64_t now)
     int64_t need = (int64_t)size < burst(c) ? (int64_t)size : burst(c);
     if (need <= c->rate_tokens)
         return now;
-    double wait = (double)(need - c->rate_tokens) / (double)(rate > 0 ? rate : 1) * (double)SEC;
+    double wait = (double)(need - c->rate_tokens) / (double)(rate > 0 ? rate : 1) * (double)NS_PER_SECOND;
     return now + (wait < (double)SPAN_MAX ? (int64_t)wait + 1 : SPAN_MAX);
 }
 

@@ -25,10 +25,11 @@
 #include <midge/subject.h>
 #include <stdio.h>
 
-#define REPLY_TIMEOUT (2 * SEC)
-#define PAGE_TIME     (2 * SEC) /* after which a request ends with `more`, before its client gives up */
+#define REPLY_TIMEOUT (2 * NS_PER_SECOND)
+/* after which a request ends with `more`, before its client gives up */
+#define PAGE_TIME     (2 * NS_PER_SECOND)
 #define READ_RETRY    (10 * MS)
-#define CLEANUP_RETRY (10 * SEC)
+#define CLEANUP_RETRY (10 * NS_PER_SECOND)
 #define RELEASE_STEP  1024
 #define TOKEN_BIT     (UINT64_C(1) << 63) /* distinguishes the replies from those to dead letters */
 #define BODY_MAX      4096

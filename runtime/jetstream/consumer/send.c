@@ -48,7 +48,7 @@ static enum sent record(struct consumer *c, const struct candidate *m, int64_t n
         return SENT;
     expect_ack(c, m->msg.seq, now);
     if (c->timers[TIMER_FLOOR] == CONSUMER_IDLE)
-        set_timer(c, TIMER_FLOOR, now + 60 * SEC);
+        set_timer(c, TIMER_FLOOR, now + 60 * NS_PER_SECOND);
     return SENT;
 }
 

@@ -3,9 +3,9 @@
 
 /* How long a pull with no_wait waits at max_ack_pending, after a message and without one. */
 #define ACK_GRACE       (100 * MS)
-#define FIRST_ACK_GRACE (2 * SEC)
+#define FIRST_ACK_GRACE (2 * NS_PER_SECOND)
 
-#define ABSENCE_MAX  (30 * SEC)
+#define ABSENCE_MAX  (30 * NS_PER_SECOND)
 #define ABSENCE_POLL (100 * MS) /* the shortest interval; it grows to a quarter of the absence */
 
 static void unlink_request(struct waiting *w, struct request *r)

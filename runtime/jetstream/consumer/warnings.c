@@ -8,7 +8,7 @@
 
 #define UNREAD_TEXT "has messages to deliver, and no client has read it for a minute"
 
-#define EVICTION_APART (60 * SEC)
+#define EVICTION_APART (60 * NS_PER_SECOND)
 #define NO_DEAD_LETTER "without a dead letter"
 
 /* ---- settings ---- */

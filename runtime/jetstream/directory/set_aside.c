@@ -1,5 +1,6 @@
 #include "jetstream/directory/set_aside.h"
 
+#include "base/duration.h"
 #include "base/sync_exemption.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
@@ -13,7 +14,6 @@
 #define ITEMS      "set-aside"
 #define NOTE       "note.json"
 #define NOTE_MAX   ((uint64_t)64 << 10)
-#define SECOND     INT64_C(1000000000)
 #define DEPTH_MAX  8
 #define ID_TRIES   1000
 #define MOVE_TRIES 4
@@ -90,7 +90,7 @@ static bool choose_id(const struct store_root *r, struct set_aside_item *item, c
     hash_name8(slice_str(from), hash);
     for (int i = 0; i < ID_TRIES; i++) {
         struct tm tm;
-        time_t seconds = (time_t)(now / SECOND + i);
+        time_t seconds = (time_t)(now / NS_PER_SECOND + i);
         size_t len =
             gmtime_r(&seconds, &tm) == NULL ? 0 : strftime(id, SET_ASIDE_ID_MAX - 9, "%Y%m%d-%H%M%S-", &tm);
         snprintf(id + len, 9, "%.8s", hash);

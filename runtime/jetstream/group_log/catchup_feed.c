@@ -2,14 +2,14 @@
 #include "jetstream/group_log/catchup_private.h"
 
 #include "base/ack_window.h"
+#include "base/duration.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define S         INT64_C(1000000000)
-#define QUIET     (10 * S) /* without an answer: it is gone */
-#define TICK      (S / 2)
+#define QUIET     (10 * NS_PER_SECOND) /* without an answer: it is gone */
+#define TICK      (NS_PER_SECOND / 2)
 #define STEP_SIZE 512 /* messages of one turn */
 
 struct catchup_feed {

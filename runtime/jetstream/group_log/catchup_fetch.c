@@ -2,18 +2,19 @@
  * timeout. */
 #include "jetstream/group_log/catchup_private.h"
 
+#include "base/duration.h"
+
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
-#define S          INT64_C(1000000000)
-#define FIRST_WAIT (5 * S)  /* for a first answer */
-#define NEXT_WAIT  (10 * S) /* for the next message */
-#define AGAIN      (2 * S)
+#define FIRST_WAIT (5 * NS_PER_SECOND)  /* for a first answer */
+#define NEXT_WAIT  (10 * NS_PER_SECOND) /* for the next message */
+#define AGAIN      (2 * NS_PER_SECOND)
 #define TRIES      3 /* then it takes a longer rest */
-#define REST       (10 * S)
-#define SOON       (S / 4) /* a new leader subscribes after it has applied its first entry */
+#define REST       (10 * NS_PER_SECOND)
+#define SOON       (NS_PER_SECOND / 4) /* a new leader subscribes after it has applied its first entry */
 
 static void say(const struct catchup_fetch *f, int level, const char *format, ...)
     __attribute__((format(printf, 3, 4)));

@@ -1,14 +1,15 @@
 /* The lifecycle, leadership, snapshots and turns of a consumer group. */
 #include "jetstream/group_log/consumer_group_private.h"
 
+#include "base/duration.h"
+
 #include <assert.h>
 #include <stdlib.h>
 
-#define S             INT64_C(1000000000)
 #define STATE_ENTRIES 1024u
 #define STATE_BYTES   (64u << 10)
-#define STATE_APART   (10 * S)
-#define STATE_EVERY   (120 * S)
+#define STATE_APART   (10 * NS_PER_SECOND)
+#define STATE_EVERY   (120 * NS_PER_SECOND)
 
 struct consumer_group *consumer_group_new(const struct consumer_group_options *o)
 {

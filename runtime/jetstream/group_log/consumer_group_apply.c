@@ -1,8 +1,10 @@
 /* Applies committed entries to the consumer's state, in the same way on every replica. */
 #include "jetstream/group_log/consumer_group_private.h"
 
-#define REQUESTS_MAX (1u << 20)          /* bytes of their subjects */
-#define SKEW_MIN     INT64_C(1000000000) /* a smaller difference between clocks is not corrected */
+#include "base/duration.h"
+
+#define REQUESTS_MAX (1u << 20)    /* bytes of their subjects */
+#define SKEW_MIN     NS_PER_SECOND /* a smaller difference between clocks is not corrected */
 
 void consumer_group_committed(struct consumer_group *g, uint64_t index, const struct raft_entry *entries,
                               size_t count)

@@ -3,18 +3,18 @@
  * has caught up. */
 #include "jetstream/group_log/stream_group_private.h"
 
+#include "base/duration.h"
 #include "base/sync_exemption.h"
 #include "store/sync_mode.h"
 
 #include <stdlib.h>
 
-#define S             INT64_C(1000000000)
 #define STATE_ENTRIES 65536u
 #define STATE_BYTES   (8u << 20)
 #define SHORT_LOG     (128u << 10)
-#define STATE_EVERY   (120 * S)
+#define STATE_EVERY   (120 * NS_PER_SECOND)
 #define STATE_SPREAD  60 /* seconds more, so that not all replicas do it at once */
-#define STATE_RETRY   (15 * S)
+#define STATE_RETRY   (15 * NS_PER_SECOND)
 #define STATE_TRIES   5 /* then it is saved though others catch up */
 
 /* The stream is as the log has made it up to some index. */
@@ -30,7 +30,7 @@ static bool plan_next(struct stream_group *g, enum raft_rc rc, int64_t now)
     uint64_t spread = 0;
     g->link.random(g->link.ctx, &spread, sizeof spread);
     bool done = rc == RAFT_OK || rc == RAFT_NO_SNAPSHOT; /* that one: it says the same already */
-    g->state_at = now + (done ? STATE_EVERY + (int64_t)(spread % STATE_SPREAD) * S : STATE_RETRY);
+    g->state_at = now + (done ? STATE_EVERY + (int64_t)(spread % STATE_SPREAD) * NS_PER_SECOND : STATE_RETRY);
     g->save_after = done ? STORE_TIME_NONE : now + STATE_RETRY;
     g->unsaved = done ? 0 : g->unsaved + 1;
     if (done)
@@ -92,7 +92,7 @@ void group_save_when_due(struct stream_group *g, int64_t now)
 {
     /* A time in the past would fire the owner's timer again and again, for example during a long catch-up. */
     if (g->state_at != STORE_TIME_NONE && g->state_at <= now && (g->stopped || !is_between_entries(g)))
-        g->state_at = now + S;
+        g->state_at = now + NS_PER_SECOND;
     if (g->stopped)
         return;
     /* What was refused can not be found out again from the messages: that is saved at once. */

@@ -3,6 +3,7 @@
 #include "jetstream/raft_groups/manager_private.h"
 
 #include "base/container_of.h"
+#include "base/duration.h"
 #include "delivery/event.h"
 #include "jetstream/config/document.h"
 #include "jetstream/config/js_time.h"
@@ -12,8 +13,7 @@
 #include <stdlib.h>
 
 #define META       SLICE_LIT("_meta_")
-#define SECOND     INT64_C(1000000000)
-#define CHECK_SIZE (60 * SECOND)
+#define CHECK_SIZE (60 * NS_PER_SECOND)
 #define ADVISORY   "io.nats.jetstream.advisory.v1.domain_leader_elected"
 #define CAMPAIGNS  5u
 #define LEAST_BOOT 2u /* servers: a group of one would never learn of the others */
@@ -216,7 +216,7 @@ static void campaign(void *ctx)
     if (s.leader != 0 || s.had_leader || s.observer || c->meta.campaigns++ == CAMPAIGNS)
         return;
     js_group_event(c->meta.group, (struct raft_event){.type = RAFT_EV_CAMPAIGN});
-    campaign_within(c, SECOND, 2 * SECOND);
+    campaign_within(c, NS_PER_SECOND, 2 * NS_PER_SECOND);
 }
 
 /* Servers with different system accounts connect, but none of their JetStream traffic passes. */
@@ -245,7 +245,7 @@ static void watch(void *ctx)
     js_identity_tick(c, &s);
     js_clocks_check(c);
     js_fitness_check(c);
-    net_arm(c->api_loop, &m->watch, c->api_loop->now + SECOND, watch, c);
+    net_arm(c->api_loop, &m->watch, c->api_loop->now + NS_PER_SECOND, watch, c);
 }
 
 void js_meta_online(struct js_cluster *c)
@@ -305,7 +305,7 @@ int js_meta_open(struct js_cluster *c, unsigned expected)
     js_group_status(m->group, &s);
     m->saved = s.snapshot_index;
     m->saved_at = STORE_TIME_NONE;
-    net_arm(c->api_loop, &m->watch, c->api_loop->now + SECOND, watch, c);
+    net_arm(c->api_loop, &m->watch, c->api_loop->now + NS_PER_SECOND, watch, c);
     return 0;
 }
 

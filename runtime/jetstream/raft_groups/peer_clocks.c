@@ -2,11 +2,12 @@
  * event makes a peer's clock look slow, which postpones expiry and never hastens it. */
 #include "jetstream/raft_groups/peer_clocks.h"
 
+#include "base/duration.h"
 #include "jetstream/raft_groups/manager_private.h"
 
 #include <stdlib.h>
 
-#define TOLERANCE INT64_C(10000000000)
+#define TOLERANCE (10 * NS_PER_SECOND)
 
 enum {
     CHECKS_TO_CONFIRM = 3, /* checks in a row, with new events between them */

@@ -2,14 +2,14 @@
 
 #include "base/array.h"
 #include "base/container_of.h"
+#include "base/duration.h"
 #include "store/format/hash.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SECOND      INT64_C(1000000000)
-#define CHECK_EVERY (90 * SECOND)
-#define SILENT      (150 * SECOND) /* then it is gone */
+#define CHECK_EVERY (90 * NS_PER_SECOND)
+#define SILENT      (150 * NS_PER_SECOND) /* then it is gone */
 
 enum {
     LETTERS_MAX = 16384,

@@ -1,10 +1,11 @@
 /* Writes the status of the mirror and the sources for a stream's info, and finds their problems. */
 #include "jetstream/source/source_private.h"
 
+#include "base/duration.h"
 #include "jetstream/config/js_time.h"
 #include "jetstream/source/problems.h"
 
-#define UNREACHABLE_AFTER INT64_C(15000000000) /* ns without a message or heartbeat */
+#define UNREACHABLE_AFTER (15 * NS_PER_SECOND) /* ns without a message or heartbeat */
 
 const char *upstream_problem(const struct upstream *in, int64_t now)
 {

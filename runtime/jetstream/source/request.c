@@ -2,6 +2,7 @@
 #include "jetstream/source/source_private.h"
 #include "jetstream/stream/misses.h"
 
+#include "base/duration.h"
 #include "jetstream/config/consumer_config.h"
 #include "jetstream/config/fields.h"
 #include "jetstream/config/probe.h"
@@ -13,12 +14,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SECOND          INT64_C(1000000000)
-#define ANSWER_WAIT_MIN (5 * SECOND) /* doubles with each timeout in a row: the origin may only be slow */
-#define ANSWER_WAIT_MAX (30 * SECOND)
-#define HEARTBEAT       SECOND
-#define INACTIVE        (10 * SECOND)
-#define ACK_WAIT        (INT64_C(22) * 3600 * SECOND)
+/* doubles with each timeout in a row: the origin may only be slow */
+#define ANSWER_WAIT_MIN (5 * NS_PER_SECOND)
+#define ANSWER_WAIT_MAX (30 * NS_PER_SECOND)
+#define HEARTBEAT       NS_PER_SECOND
+#define INACTIVE        (10 * NS_PER_SECOND)
+#define ACK_WAIT        (INT64_C(22) * 3600 * NS_PER_SECOND)
 #define API_CREATE      "$JS.API.CONSUMER.CREATE."
 #define API_RESET       "$JS.API.CONSUMER.RESET."
 #define API_INFO        "$JS.API.CONSUMER.INFO."

@@ -1,17 +1,18 @@
 #include "jetstream/source/source_private.h"
 
+#include "base/duration.h"
+
 #include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SECOND            INT64_C(1000000000)
-#define PACE              (2 * SECOND) /* between two requests */
-#define BACKOFF           (SECOND / 4) /* after the first failure; it doubles with each further one */
-#define DOUBLINGS         5            /* of the backoff, which then stays at 8 s */
-#define PAUSE_MAX         (120 * SECOND)
-#define SILENCE           (3 * SECOND)  /* without a word from the consumer: three heartbeats are missing */
-#define DURABLE_SILENCE   (10 * SECOND) /* the same where the consumer is not of our making */
+#define PACE              (2 * NS_PER_SECOND) /* between two requests */
+#define BACKOFF           (NS_PER_SECOND / 4) /* after the first failure; it doubles with each further one */
+#define DOUBLINGS         5                   /* of the backoff, which then stays at 8 s */
+#define PAUSE_MAX         (120 * NS_PER_SECOND)
+#define SILENCE           (3 * NS_PER_SECOND) /* without a word from the consumer: three heartbeats are missing */
+#define DURABLE_SILENCE   (10 * NS_PER_SECOND) /* the same where the consumer is not of our making */
 #define JITTER_NS         UINT64_C(100000000)
 #define SLOTS_MAX         65535u
 #define REQUESTS_PER_TURN 256
@@ -537,7 +538,7 @@ static void check_silence(struct upstream *in, int64_t now)
     upstream_set_absent(in, true);
     if (silence < in->allowed_pause) {
         in->near = false;
-        in->at = now + SECOND;
+        in->at = now + NS_PER_SECOND;
     } else {
         upstream_note_pause(in, now);
         upstream_retry(in, false, now);
@@ -555,7 +556,7 @@ static void look_after(struct upstream *in, int64_t now)
         !stream_has_committed(stream, stream_proposal_mark(stream))) {
         /* A mirror attaches after its last stored sequence, so it would propose its copies in flight again.
          */
-        in->at = now + SECOND / 10;
+        in->at = now + NS_PER_SECOND / 10;
     } else if (in->state == UPSTREAM_WAITING) {
         stop(in);
         upstream_request_consumer(in, now);

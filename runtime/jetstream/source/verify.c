@@ -15,6 +15,7 @@
  * its beginning, without the messages that it has from a former origin (former.c). */
 #include "jetstream/source/source_private.h"
 
+#include "base/duration.h"
 #include "base/hash.h"
 #include "jetstream/config/metadata.h"
 #include "store/msg_ttl.h"
@@ -32,8 +33,8 @@
  * measured. An origin of the same identity therefore gets a margin. It is wider for a replicated stream,
  * whose last copy another server may have stamped. Within the margin, only the reread detects a changed
  * history. */
-#define CLOCK_MARGIN            (5 * INT64_C(1000000000))
-#define CLOCK_MARGIN_REPLICATED (300 * INT64_C(1000000000))
+#define CLOCK_MARGIN            (5 * NS_PER_SECOND)
+#define CLOCK_MARGIN_REPLICATED (300 * NS_PER_SECOND)
 
 /* Appended to the identity of a stopped mirror's origin. The mirror then needs a proof to go on, also after a
  * restart. */

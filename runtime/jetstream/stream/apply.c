@@ -1,6 +1,7 @@
 /* The one way in which a stream changes: checks in their order, the store, and what follows from it. */
 #include "jetstream/stream/stream_private.h"
 
+#include "base/duration.h"
 #include "tier/tier.h"
 #include "store/match_ends.h"
 #include "codec/sink.h"
@@ -14,7 +15,7 @@
 #include <midge/subject.h>
 #include <stdio.h>
 
-#define CLOCKS_AGREE_NS INT64_C(1000000000)
+#define CLOCKS_AGREE_NS NS_PER_SECOND
 
 uint64_t message_size(enum store_kind kind, slice subject, slice hdr, slice data)
 {

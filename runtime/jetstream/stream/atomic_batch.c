@@ -6,6 +6,8 @@
  * can therefore cut off the partial batch (recover.c) and leave the stream as it was. */
 #include "jetstream/stream/stream_private.h"
 
+#include "base/duration.h"
+
 #include <assert.h>
 #include <inttypes.h>
 #include <midge/headers.h>
@@ -13,7 +15,7 @@
 
 #define OPEN_MAX   50
 #define MSGS_MAX   1000
-#define TIMEOUT_NS 10000000000LL
+#define TIMEOUT_NS (10 * NS_PER_SECOND)
 #define STAGED_MAX (256u << 20) /* bytes of all open batches of a stream */
 
 struct atomic_batch {

@@ -2,16 +2,16 @@
  * 6). */
 #include "jetstream/stream/stream_private.h"
 
+#include "base/duration.h"
 #include "store/msg_ttl.h"
 
 #include <midge/duration.h>
 #include <midge/headers.h>
 #include <midge/subject.h>
 
-#define NS_PER_S     1000000000LL
 #define MARKER_MAX   160 /* bytes of headers */
 #define EXPIRE_COST  10  /* of one message, in the units of a budget */
-#define EXPIRE_APART (250 * (NS_PER_S / 1000))
+#define EXPIRE_APART (250 * (NS_PER_SECOND / 1000))
 
 /* Says already that its subject is gone. */
 static bool is_marker(slice hdr)
@@ -40,7 +40,7 @@ void warn_of_full_stream(struct stream *s, const char *what, slice subject, int6
 {
     if (now < s->warn_full_at)
         return;
-    s->warn_full_at = now + 60 * NS_PER_S;
+    s->warn_full_at = now + 60 * NS_PER_SECOND;
     stream_log(s, 2, "JetStream stream '%.*s > %.*s' has no room, and %s '%.*s'", (int)s->account.len,
                (const char *)s->account.ptr, (int)s->config.name.len, (const char *)s->config.name.ptr, what,
                (int)slice_first(subject, 256).len, (const char *)subject.ptr);
@@ -52,7 +52,8 @@ static bool store_marker(struct stream *s, slice subject, int64_t now)
     uint8_t block[MARKER_MAX];
     char ttl[CODEC_DURATION_TEXT];
     struct codec_out out = codec_out_on(block, sizeof(block));
-    size_t n = codec_duration_text(s->policy.current.limits.marker_ttl_ns / NS_PER_S * NS_PER_S, ttl);
+    size_t n =
+        codec_duration_text(s->policy.current.limits.marker_ttl_ns / NS_PER_SECOND * NS_PER_SECOND, ttl);
     codec_headers_begin(&out, 0, SLICE_EMPTY);
     codec_headers_field(&out, header_name(HEADER_MARKER_REASON), SLICE_LIT("MaxAge"));
     codec_headers_field(&out, header_name(HEADER_TTL), slice_make(ttl, n));
@@ -122,7 +123,7 @@ bool expire(struct stream *s, size_t budget, int64_t now)
     if (s->expire_at == STORE_TIME_NONE || s->expire_at > wall)
         return false;
     if (!stream_may_expire(s)) {
-        s->expire_at = wall + NS_PER_S;
+        s->expire_at = wall + NS_PER_SECOND;
         return false;
     }
     if (!policy_expires_by_clock(s))
@@ -130,7 +131,7 @@ bool expire(struct stream *s, size_t budget, int64_t now)
     if (s->expired.len > 0)
         handle_expired(s, true, now);
     if (store_expire(s->store, wall, budget / EXPIRE_COST, &s->expire_at) != STORE_OK)
-        s->expire_at = wall + NS_PER_S;
+        s->expire_at = wall + NS_PER_SECOND;
     if (s->expired.len > 0)
         handle_expired(s, false, now);
     return s->expire_at != STORE_TIME_NONE && s->expire_at <= wall;

@@ -2,6 +2,7 @@
 #include "jetstream/stream/mqtt_drain.h"
 #include "jetstream/stream/stream_private.h"
 
+#include "base/duration.h"
 #include "jetstream/consumer/dead_copy.h"
 #include "store/format/record.h"
 #include "store/msg_ttl.h"
@@ -19,7 +20,6 @@
 #include <strings.h>
 
 #define HEADER_BLOCK_MAX 65535
-#define NS_PER_S         1000000000LL
 
 enum verdict refuse(struct incoming *d, enum js_error error)
 {
@@ -134,7 +134,7 @@ enum verdict rule_no_source(struct incoming *d)
 
 int64_t id_window(const struct stream *s)
 {
-    const int64_t for_redrives = 120 * INT64_C(1000000000);
+    const int64_t for_redrives = 120 * NS_PER_SECOND;
     return s->config.duplicate_window == 0 && s->config.sources.count > 0 ? for_redrives
                                                                           : s->config.duplicate_window;
 }
@@ -272,7 +272,7 @@ static enum verdict check_disk_room(struct incoming *d)
         (mqtt_drain_may_use_headroom(d) && store_has_headroom(s->store, bytes)))
         return VERDICT_PASS;
     if (!has_room && s->options.log.step_down != NULL && d->now >= s->may_step_down_at) {
-        s->may_step_down_at = d->now + STEP_DOWN_APART_S * NS_PER_S;
+        s->may_step_down_at = d->now + STEP_DOWN_APART_S * NS_PER_SECOND;
         s->steps_down = true;
         stream_wake(s, STREAM_NOW);
     }
@@ -314,7 +314,7 @@ enum verdict rule_ttl(struct incoming *d)
     if (d->ttl == MSG_TTL_INVALID)
         return refuse(d, JS_ERR_MESSAGE_TTL_INVALID);
     /* A marker must outlive whatever it is to tell of; where a subject has but one message there is none. */
-    int64_t least = limits->marker_ttl_ns / NS_PER_S;
+    int64_t least = limits->marker_ttl_ns / NS_PER_SECOND;
     if (d->ttl <= 0 || d->ttl >= least || limits->max_per_subject == 1 || d->entry->copied)
         return VERDICT_PASS;
     char text[24];

@@ -1,11 +1,11 @@
 #include "jetstream/stream/schedule.h"
 
+#include "base/duration.h"
 #include "jetstream/config/js_time.h"
 
 #include <midge/duration.h>
 #include <time.h>
 
-#define NS_PER_S  INT64_C(1000000000)
 #define DAY       INT64_C(86400)
 #define YEARS_MAX 5
 
@@ -23,7 +23,7 @@ bool schedule_read(slice pattern, struct schedule *out)
     if (slice_starts(pattern, SLICE_LIT("@every "))) {
         out->kind = SCHEDULE_EVERY;
         return codec_duration_read(slice_from(pattern, 7), &out->ns, NULL) == CODEC_DURATION_OK &&
-               out->ns >= NS_PER_S;
+               out->ns >= NS_PER_SECOND;
     }
     return cron_read(pattern, &out->cron);
 }
@@ -32,8 +32,8 @@ bool schedule_read(slice pattern, struct schedule *out)
 
 static int64_t rounded(int64_t ns)
 {
-    int64_t half = ns >= 0 ? NS_PER_S / 2 : -NS_PER_S / 2;
-    return (ns + half) / NS_PER_S * NS_PER_S;
+    int64_t half = ns >= 0 ? NS_PER_SECOND / 2 : -NS_PER_SECOND / 2;
+    return (ns + half) / NS_PER_SECOND * NS_PER_SECOND;
 }
 
 static bool day_fits(const struct cron *c, const struct tm *t)
@@ -118,9 +118,9 @@ static bool next_match(const struct cron *c, const struct schedule_zone *z, int6
 static bool next_cron(const struct schedule *p, const struct schedule_zone *z, int64_t last, int64_t *due)
 {
     int64_t s;
-    if (!next_match(&p->cron, z, last / NS_PER_S - (last % NS_PER_S < 0), &s))
+    if (!next_match(&p->cron, z, last / NS_PER_SECOND - (last % NS_PER_SECOND < 0), &s))
         return false;
-    *due = s * NS_PER_S;
+    *due = s * NS_PER_SECOND;
     return true;
 }
 

@@ -10,7 +10,6 @@
 #include <midge/subject.h>
 #include <strings.h>
 
-#define NS_PER_MS  1000000LL
 #define NS_PER_S   (1000 * NS_PER_MS)
 #define APART      (250 * NS_PER_MS) /* between two looks at what is due, once all of it has fired */
 #define TRY_AGAIN  NS_PER_S          /* after a failure of the store or the log */

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define RETAINED_POLL (MQTT_SECOND / 200)
+#define RETAINED_POLL (NS_PER_SECOND / 200)
 
 enum { LOGIN_TRIES = 8 }; /* when another login takes the record at the same time */
 
@@ -71,7 +71,7 @@ void mqtt_on_connect(struct client *c, const struct codec_mqtt_connect *p)
     slice id = p->client_id;
     m->clean = p->clean_start;
     take_properties(m, p);
-    m->keep_alive = p->keep_alive * (MQTT_SECOND + MQTT_SECOND / 2);
+    m->keep_alive = p->keep_alive * (NS_PER_SECOND + NS_PER_SECOND / 2);
     m->bridge = (p->level & CODEC_MQTT_BRIDGE) != 0;
     if (id.len == 0 && !p->clean_start && p->level != 5) {
         refuse_now(c, MQTT_BAD_CLIENT_ID, "when client ID is empty, clean session flag must be set to 1");
@@ -192,7 +192,7 @@ static void check_consumers(struct mqtt_session *s)
 static void retry_login(struct mqtt_session *s, mqtt_step *from)
 {
     s->tries--;
-    mqtt_session_after(s, MQTT_SECOND / 100 * (LOGIN_TRIES - s->tries), from);
+    mqtt_session_after(s, NS_PER_SECOND / 100 * (LOGIN_TRIES - s->tries), from);
 }
 
 static void convert(struct mqtt_session *s)

@@ -2,8 +2,8 @@
 
 #define TICK       (MQTT_HANDOVER_TIMEOUT / 4)
 #define TICK_SLACK (MQTT_HANDOVER_TIMEOUT / 2) /* A later tick means that the process has stood still. */
-#define TICK_ALONE (2 * MQTT_SECOND)
-#define STEP_MIN   MQTT_SECOND
+#define TICK_ALONE (2 * NS_PER_SECOND)
+#define STEP_MIN   NS_PER_SECOND
 
 static struct net_loop *loop_of(const struct mqtt_host *h)
 {
@@ -22,7 +22,7 @@ static void look_for_step(struct mqtt_host *h, bool is_first)
             h->clients->log, LOG_WRN, SLICE_LIT("mqtt clock"),
             "The clock has stepped forward by %lld s, so MQTT sessions and messages with an expiry "
             "end that much earlier",
-            (long long)((step + MQTT_SECOND / 2) / MQTT_SECOND));
+            (long long)((step + NS_PER_SECOND / 2) / NS_PER_SECOND));
 }
 
 bool mqtt_clock_check(struct mqtt_host *h)

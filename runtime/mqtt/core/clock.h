@@ -8,7 +8,7 @@
 #include "mqtt/core/core.h"
 
 /* For how long a server waits for the handover of a session. A shorter pause therefore loses none. */
-#define MQTT_HANDOVER_TIMEOUT MQTT_SECOND
+#define MQTT_HANDOVER_TIMEOUT NS_PER_SECOND
 
 /* Starts to watch the clocks, unless that has been done. */
 void mqtt_clock_start(struct mqtt_host *h);

@@ -14,6 +14,7 @@
 #ifndef MQTT_CORE_CORE_H
 #define MQTT_CORE_CORE_H
 
+#include "base/duration.h"
 #include "client/client_principal.h"
 #include "jetstream/mqtt_queues/wire.h"
 #include "mqtt/format/alias.h"
@@ -36,8 +37,6 @@ enum {
 };
 
 #define MQTT_AUTH_METHOD "nkey" /* of enhanced authentication */
-
-#define MQTT_SECOND INT64_C(1000000000)
 
 /* The error codes of the JetStream API that need more than an enum mqtt_outcome. */
 enum { MQTT_JS_NO_STREAM = 10059, MQTT_JS_PENDING_LIMIT = 10121 };
@@ -96,8 +95,8 @@ struct mqtt_request {
 };
 
 /* The retry timeout for a request that has a retry of its own, or that a client would not wait for. */
-#define MQTT_BRIEFLY             (5 * MQTT_SECOND)
-#define MQTT_LOGIN_RETRY_TIMEOUT (15 * MQTT_SECOND)
+#define MQTT_BRIEFLY             (5 * NS_PER_SECOND)
+#define MQTT_LOGIN_RETRY_TIMEOUT (15 * NS_PER_SECOND)
 #define MQTT_NO_RESPONDERS       "no responders"
 
 /* The outcome of a request, valid during the callback. */
@@ -140,7 +139,7 @@ int64_t mqtt_admission_progress(const struct mqtt_pending_request *call);
 /* Returns the pause before the next look at something that has been awaited for so long. */
 static inline int64_t mqtt_backoff(int64_t waited)
 {
-    return waited > MQTT_SECOND ? MQTT_SECOND / 4 : waited / 4 + MQTT_SECOND / 1000;
+    return waited > NS_PER_SECOND ? NS_PER_SECOND / 4 : waited / 4 + NS_PER_SECOND / 1000;
 }
 /* [loop] Returns whether the account has a subscription to exactly `pattern`, which ends in a wildcard, on
  * this server or another. */
@@ -516,7 +515,7 @@ void mqtt_send(struct client *c, const void *bytes, size_t len);
 /* Converts an MQTT 5 session expiry interval to ns. The value for "never" becomes 0. */
 static inline int64_t mqtt_expiry(uint32_t seconds)
 {
-    return seconds == UINT32_MAX ? 0 : seconds * INT64_C(1000000000);
+    return seconds == UINT32_MAX ? 0 : seconds * NS_PER_SECOND;
 }
 static inline bool mqtt_is_v5(const struct client *c)
 {

@@ -26,7 +26,7 @@ static size_t connack_properties(const struct client *c, uint8_t *out, size_t si
         {!m->ends && expiry != m->expiry,
          {.id = CODEC_MQTT_SESSION_EXPIRY,
           .value = CODEC_MQTT_U32,
-          .number = (uint32_t)((expiry + MQTT_SECOND - 1) / MQTT_SECOND)}},
+          .number = (uint32_t)((expiry + NS_PER_SECOND - 1) / NS_PER_SECOND)}},
         {m->named,
          {.id = CODEC_MQTT_ASSIGNED_CLIENT_ID,
           .value = CODEC_MQTT_STRING,

@@ -18,9 +18,9 @@
 /* The weight that may be open: of API requests and records on each loop, and of messages on all loops. */
 enum { API_OPEN_MAX = 256, WRITES_OPEN_MAX = 8192, BYTES_PER_WEIGHT = 8192, CONSUMER_WEIGHT = 16 };
 
-#define SILENCE_PER_WEIGHT (MQTT_SECOND / 20)
-#define REFUSAL_PAUSE      (MQTT_SECOND / 100)
-#define REFUSAL_DOUBT      MQTT_SECOND
+#define SILENCE_PER_WEIGHT (NS_PER_SECOND / 20)
+#define REFUSAL_PAUSE      (NS_PER_SECOND / 100)
+#define REFUSAL_DOUBT      NS_PER_SECOND
 #define REPLY_MAX          ((uint64_t)128 << 20)
 
 enum {
@@ -132,7 +132,7 @@ static int64_t silence_of(const struct mqtt_pending_request *call)
     if (!is_repeated_here(call))
         return call->retry_timeout;
     return (call->traits & SLOW || call->attempts > 1 || call->account->host->alone ? MQTT_BRIEFLY
-                                                                                    : 2 * MQTT_SECOND) +
+                                                                                    : 2 * NS_PER_SECOND) +
            (int64_t)call->weight * SILENCE_PER_WEIGHT;
 }
 
@@ -706,7 +706,7 @@ bool mqtt_pause(struct mqtt_account *a, struct net_loop *l, int64_t delay, mqtt_
 }
 
 /* Nothing repeats a message that a stream without a leader has missed, so its client should do that soon. */
-#define PUBLIC_TIMEOUT (5 * MQTT_SECOND)
+#define PUBLIC_TIMEOUT (5 * NS_PER_SECOND)
 
 slice mqtt_expect_reply(struct mqtt_account *a, struct net_loop *l, bool is_public, mqtt_reply_fn *fn,
                         void *ctx)

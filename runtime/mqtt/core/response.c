@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 /* For so long a leader with a full disk may take to hand its stream over. */
-#define FULL_GRACE (3 * MQTT_SECOND)
+#define FULL_GRACE (3 * NS_PER_SECOND)
 
 #define ROW(T, member, key, kind) CODEC_JSON_FIELD(T, member, key, kind, 0)
 

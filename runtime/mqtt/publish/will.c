@@ -288,7 +288,7 @@ void mqtt_will_on_close(struct client *c, struct mqtt_session *s, enum close_rea
     s->will = w;
     m->will = NULL;
     if (w->delay > 0)
-        s->lifecycle.will_due = mqtt_wall_ns(s->account->host) + w->delay * MQTT_SECOND;
+        s->lifecycle.will_due = mqtt_wall_ns(s->account->host) + w->delay * NS_PER_SECOND;
     else if (overtakes)
         publish_after_flush(s);
     else

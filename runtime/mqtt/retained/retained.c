@@ -11,9 +11,9 @@
 #include <stdlib.h>
 
 #define CACHE_MAX      ((size_t)128 << 20)
-#define CHECK_INTERVAL MQTT_SECOND
-#define LOAD_STALL     (2 * MQTT_SECOND)
-#define LAG_STALL      (MQTT_SECOND / 2) /* after which a consumer that is behind is replaced */
+#define CHECK_INTERVAL NS_PER_SECOND
+#define LOAD_STALL     (2 * NS_PER_SECOND)
+#define LAG_STALL      (NS_PER_SECOND / 2) /* after which a consumer that is behind is replaced */
 #define STREAM         "$MQTT_rmsgs"
 
 enum { QOS_MALFORMED = 3 }; /* such a message is never sent, but counted like the stream counts it */

@@ -6,12 +6,12 @@
 #include <stdlib.h>
 
 #define HUB_MARK    MQTT_SYNC "hub" /* A hub subscribes to it, so that its leaf nodes find the connection. */
-#define INDEX_POLL  (MQTT_SECOND / 200)
-#define STORE_DELAY (2 * MQTT_SECOND) /* after which a live write is in the index */
-#define WANT_RENEW  (60 * MQTT_SECOND)
-#define FULL_RENEW  (3 * MQTT_SECOND)
+#define INDEX_POLL  (NS_PER_SECOND / 200)
+#define STORE_DELAY (2 * NS_PER_SECOND) /* after which a live write is in the index */
+#define WANT_RENEW  (60 * NS_PER_SECOND)
+#define FULL_RENEW  (3 * NS_PER_SECOND)
 #define WANT_LINGER (10 * WANT_RENEW)
-#define PEER_FORGET (MQTT_SECOND * 7 * 86400)
+#define PEER_FORGET (NS_PER_SECOND * 7 * 86400)
 
 enum { PEERS_MAX = 65536, WANTS_MAX = 65536, OWN_WANTS_MAX = WANTS_MAX / 2, WATCHED_MAX = 1024 };
 enum { RENEWAL_STEP = 1024 }; /* values or wants in one turn */
@@ -30,7 +30,7 @@ static int64_t unique_time(struct mqtt_sync *y)
 {
     int64_t now = env_wall_ns(y->loop->env), last = y->stamped_at, time;
     do
-        time = last >= now && last - now < MQTT_SECOND ? last + 1 : now;
+        time = last >= now && last - now < NS_PER_SECOND ? last + 1 : now;
     while (!atomic_compare_exchange_weak(&y->stamped_at, &last, time));
     return time;
 }
@@ -413,7 +413,7 @@ static bool start_renewal(struct mqtt_sync *y)
         return false;
     y->renewal = (struct sync_renewal){.part = RENEWAL_ADOPT,
                                        .is_full = is_full,
-                                       .before = is_full ? y->renewed_at - MQTT_SECOND : now - WANT_LINGER};
+                                       .before = is_full ? y->renewed_at - NS_PER_SECOND : now - WANT_LINGER};
     pthread_mutex_lock(&y->lock);
     bool collects = y->wants.count < OWN_WANTS_MAX && !atomic_exchange(&y->has_own_wants, true);
     pthread_mutex_unlock(&y->lock);
@@ -532,7 +532,7 @@ static void turn(void *ctx)
     if (y->is_edge)
         polls = renew_wants(y);
     if (l->now >= y->survey_at) {
-        y->survey_at = l->now + (y->is_hub ? MQTT_SECOND : MQTT_SECOND / 4);
+        y->survey_at = l->now + (y->is_hub ? NS_PER_SECOND : NS_PER_SECOND / 4);
         if (listen_to_peers(y))
             survey(y);
     }

@@ -15,7 +15,7 @@
 #include "mqtt/core/core.h"
 
 /* How long a SUBSCRIBE waits for the hub's values. mqtt_sync_announce sends those that come later. */
-#define MQTT_HUB_WAIT (2 * MQTT_SECOND)
+#define MQTT_HUB_WAIT (2 * NS_PER_SECOND)
 
 /* [any, under the host's lock] Sets a->sync if the account needs it. Returns false on allocation failure. */
 bool mqtt_sync_new(struct mqtt_account *a);

@@ -6,12 +6,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define ROUND_INTERVAL (300 * MQTT_SECOND)
-#define PULL_TIMEOUT   (20 * MQTT_SECOND) /* without a message of the answer */
-#define RETRY_PAUSE    (5 * MQTT_SECOND)
-#define FULL_PAUSE     (2 * RETRY_PAUSE) /* in which an edge server evicts its unused copies */
-#define COPY_SETTLED   (5 * MQTT_SECOND) /* after which the hub has stored a value that it has passed on */
-#define DEFENCE_PAUSE  (MQTT_SECOND / 2)
+#define ROUND_INTERVAL (300 * NS_PER_SECOND)
+#define PULL_TIMEOUT   (20 * NS_PER_SECOND) /* without a message of the answer */
+#define RETRY_PAUSE    (5 * NS_PER_SECOND)
+#define FULL_PAUSE     (2 * RETRY_PAUSE)   /* in which an edge server evicts its unused copies */
+#define COPY_SETTLED   (5 * NS_PER_SECOND) /* after which the hub has stored a value that it has passed on */
+#define DEFENCE_PAUSE  (NS_PER_SECOND / 2)
 
 enum { PREFIX = sizeof MQTT_RETAINED_PREFIX - 1, DEFENCE_LOOKS = 60, DEFENDED_MAX = 8192 };
 

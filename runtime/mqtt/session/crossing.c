@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-#define LOOKS_APART MQTT_SECOND
+#define LOOKS_APART NS_PER_SECOND
 
 enum { BITS = 8192, HASHES = 3 };
 

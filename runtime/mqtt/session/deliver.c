@@ -221,7 +221,7 @@ static bool begins(slice s, const char *with)
 
 void mqtt_note_declined(struct client *member)
 {
-    const int64_t apart = 600 * MQTT_SECOND;
+    const int64_t apart = 600 * NS_PER_SECOND;
     struct mqtt_host *h = mqtt_of(member)->host;
     uint64_t count = atomic_fetch_add(&h->declined, 1) + 1;
     int64_t now = env_mono_ns(member->host->env), due = atomic_load(&h->log_declined_at);

@@ -9,10 +9,10 @@
 
 #define QUEUE_BYTES_MAX \
     ((size_t)16 << 20) /* beyond this a session's waiting messages are loaded by sequence */
-#define RETRY_DELAY  (MQTT_SECOND / 2)
-#define GAP_DELAY    (MQTT_SECOND / 20)
+#define RETRY_DELAY  (NS_PER_SECOND / 2)
+#define GAP_DELAY    (NS_PER_SECOND / 20)
 #define PULL_SUBJECT "$JS.API.CONSUMER.MSG.NEXT.$MQTT_msgs.%s"
-#define PULL_EXPIRY  (4 * MQTT_SECOND)
+#define PULL_EXPIRY  (4 * NS_PER_SECOND)
 
 enum {
     REQUESTS_MAX = 64, /* of one session at a time */
@@ -256,7 +256,7 @@ static void pull(struct mqtt_feed *f, uint32_t batch)
     snprintf(subject, sizeof subject, PULL_SUBJECT, f->consumer->durable);
     snprintf(body, sizeof body, "{\"batch\":%u,\"expires\":%lld}", batch, (long long)PULL_EXPIRY);
     f->credit = batch;
-    mqtt_feed_retry(f, PULL_EXPIRY + MQTT_SECOND);
+    mqtt_feed_retry(f, PULL_EXPIRY + NS_PER_SECOND);
     mqtt_call_unawaited(s->account, s->loop, slice_str(subject), slice_str(f->consumer->deliver),
                         slice_str(body));
 }
@@ -322,7 +322,7 @@ static void skip(struct mqtt_feed *f, struct mqtt_entry *e, uint64_t delivered)
     char body[64] = "";
     if (f->shared)
         snprintf(body, sizeof body, "-NAK {\"delay\":%lld}",
-                 (long long)MQTT_SECOND / 4 << (delivered < DOUBLINGS_MAX ? delivered : DOUBLINGS_MAX));
+                 (long long)NS_PER_SECOND / 4 << (delivered < DOUBLINGS_MAX ? delivered : DOUBLINGS_MAX));
     mqtt_publish_internal(s->account, s->loop, slice_str(e->ack), SLICE_EMPTY, slice_str(body));
     mqtt_entry_free(s, e);
     mqtt_session_wake(s);

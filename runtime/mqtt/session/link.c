@@ -7,8 +7,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PING_TIMEOUT    (3 * MQTT_SECOND / 2)
-#define LOOKUP_INTERVAL (10 * MQTT_SECOND)
+#define PING_TIMEOUT    (3 * NS_PER_SECOND / 2)
+#define LOOKUP_INTERVAL (10 * NS_PER_SECOND)
 #define SEVERAL_LINKS   UINT64_MAX
 
 enum { ADDRESS_PREFIX = sizeof QUEUES_ADDRESS - 1 };

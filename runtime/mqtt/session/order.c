@@ -11,7 +11,7 @@
 #include <stdlib.h>
 
 #define HELD_BYTES_MAX ((size_t)1 << 20)
-#define STALL_TIMEOUT  MQTT_SECOND
+#define STALL_TIMEOUT  NS_PER_SECOND
 
 struct mqtt_live {
     struct net_task task;

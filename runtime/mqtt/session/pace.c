@@ -85,7 +85,7 @@ bool mqtt_entry_is_overdue(const struct mqtt_session *s, const struct mqtt_entry
            env_pipe_unsent(c->conn.pipe) == 0;
 }
 
-#define RESEND_CHECK_MAX (10 * MQTT_SECOND) /* so that a reload which lowers ack_wait takes effect soon */
+#define RESEND_CHECK_MAX (10 * NS_PER_SECOND) /* so that a reload which lowers ack_wait takes effect soon */
 
 static int64_t queue_ack_wait(const struct mqtt_session *s)
 {

@@ -9,7 +9,7 @@
 
 /* The packet ids of QoS 1 are saved once a message has been unacknowledged for this long, and for longer with
  * a large record. A client that acknowledges promptly therefore causes no writes. */
-#define CHECKPOINT_DELAY       (MQTT_SECOND / 10)
+#define CHECKPOINT_DELAY       (NS_PER_SECOND / 10)
 #define CHECKPOINT_NS_PER_BYTE 4000
 
 /* ---- lists and the heap ---- */
@@ -315,7 +315,7 @@ void mqtt_entry_decline(struct mqtt_session *s, struct mqtt_entry *e)
         return;
     }
     mqtt_note_declined(s->client);
-    uint64_t random, pause = (uint64_t)MQTT_SECOND / 1000
+    uint64_t random, pause = (uint64_t)NS_PER_SECOND / 1000
                              << (ack.delivered < DOUBLINGS_MAX ? ack.delivered : DOUBLINGS_MAX);
     env_random(s->loop->env, &random, sizeof random);
     return_after(s, e, pause / 2 + random % (pause / 2));

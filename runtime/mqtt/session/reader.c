@@ -13,8 +13,8 @@
 #include <stdlib.h>
 
 #define READ_AHEAD_BYTES ((size_t)256 << 10) /* each session of a fleet holds its own copies */
-#define PROOF_LIFETIME   (2 * MQTT_SECOND)   /* for which a save shows that this server has the session */
-#define GAP_DELAY        (MQTT_SECOND / 10)
+#define PROOF_LIFETIME   (2 * NS_PER_SECOND) /* for which a save shows that this server has the session */
+#define GAP_DELAY        (NS_PER_SECOND / 10)
 
 enum { READ_AHEAD = 64 }; /* messages beyond the window */
 

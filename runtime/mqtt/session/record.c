@@ -418,7 +418,7 @@ static bool parse(slice json, struct record *r)
     else
         lifecycle->created = 0; /* there is no server to ask about it */
     lifecycle->expiry = lifecycle->expiry > 0 ? lifecycle->expiry : 0;
-    if (lifecycle->silence < 0 || lifecycle->silence > MQTT_SECOND * 2 * UINT16_MAX)
+    if (lifecycle->silence < 0 || lifecycle->silence > NS_PER_SECOND * 2 * UINT16_MAX)
         lifecycle->silence = 0;
     lifecycle->form = form_of(r);
     lifecycle->has_will = r->has_will;

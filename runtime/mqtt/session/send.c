@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define MERGE_TIMEOUT MQTT_SECOND
+#define MERGE_TIMEOUT NS_PER_SECOND
 
 enum {
     TURN_BUDGET = 1024,       /* entries that one turn of the loop handles */

@@ -13,9 +13,9 @@
 #include "base/list.h"
 #include <stdlib.h>
 
-#define RECORD_MAX  ((size_t)1 << 20) /* or max_payload, if that is more */
-#define PING_DELAY  (3 * MQTT_SECOND) /* for which a PINGRESP keeps its place after the replies */
-#define READER_POLL (MQTT_SECOND / 10)
+#define RECORD_MAX  ((size_t)1 << 20)   /* or max_payload, if that is more */
+#define PING_DELAY  (3 * NS_PER_SECOND) /* for which a PINGRESP keeps its place after the replies */
+#define READER_POLL (NS_PER_SECOND / 10)
 
 enum {
     FILTER_COST =

@@ -13,8 +13,8 @@
 
 #include <stdlib.h>
 
-#define WAIT_MAX  MQTT_SECOND
-#define WAIT_POLL (MQTT_SECOND / 500)
+#define WAIT_MAX  NS_PER_SECOND
+#define WAIT_POLL (NS_PER_SECOND / 500)
 
 void mqtt_set_subscribing(struct client *c, bool subscribing)
 {

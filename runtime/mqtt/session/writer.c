@@ -18,10 +18,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SILENCE            (2 * MQTT_SECOND)
+#define SILENCE            (2 * NS_PER_SECOND)
 #define SILENCE_PER_BYTE   6000 /* ns */
-#define REFUSAL_PAUSE      (MQTT_SECOND / 100)
-#define WILL_RETRY_TIMEOUT (120 * MQTT_SECOND)
+#define REFUSAL_PAUSE      (NS_PER_SECOND / 100)
+#define WILL_RETRY_TIMEOUT (120 * NS_PER_SECOND)
 #define BYTES_MAX          ((size_t)16 << 20)
 #define STALLED_MAX        ((size_t)256 << 10)
 
@@ -243,7 +243,7 @@ static void retry_later(struct mqtt_writer *w, const struct mqtt_js_response *fa
     struct mqtt_session *s = w->session;
     int64_t lasted = now_of(w) - w->progress_at;
     bool waits_for_room = (w->first->flags & MQTT_WRITE_WILL) && failure->outcome == MQTT_FULL;
-    int64_t pause = waits_for_room ? MQTT_SECOND : REFUSAL_PAUSE + mqtt_backoff(lasted);
+    int64_t pause = waits_for_room ? NS_PER_SECOND : REFUSAL_PAUSE + mqtt_backoff(lasted);
     /* Only $MQTT_msgs says that offline queues are making room. A burst of staged QoS 2 messages gives them a
      * moment. */
     waits_for_room |=

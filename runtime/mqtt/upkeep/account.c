@@ -383,7 +383,7 @@ void mqtt_account_discover(struct mqtt_host *h, struct net_loop *l, struct accou
     if (a == NULL || a->was_ready || l->now < a->open_at)
         return;
     a->open_at = l->now + a->open_pause;
-    a->open_pause += a->open_pause < 60 * MQTT_SECOND ? MQTT_SECOND / 2 : 0;
+    a->open_pause += a->open_pause < 60 * NS_PER_SECOND ? NS_PER_SECOND / 2 : 0;
     open_account(a, l, NULL);
 }
 

@@ -3,12 +3,14 @@
  * that. */
 
 #include "mqtt/upkeep/upkeep.h"
+
+#include "base/duration.h"
 #include <midge/json.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #define PREFIX "$MQTT_sess_"
-#define LATER  (INT64_C(5) * 1000000000)
+#define LATER  (5 * NS_PER_SECOND)
 
 #define ERR_NO_MESSAGE 10037
 

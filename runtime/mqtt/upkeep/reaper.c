@@ -8,19 +8,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define TICK        (2 * MQTT_SECOND)
-#define RETRY       (2 * MQTT_SECOND)
-#define AFTER_DOUBT MQTT_SECOND
-#define PEER_DEAD   (20 * MQTT_SECOND) /* without a reply to a probe */
-#define PEER_FORGET (86400 * MQTT_SECOND)
-#define STORE_STEADY                                                                      \
-    (10 * MQTT_SECOND) /* of that time, for which this server must have reached the store \
-                        */
-#define WILL_GRACE                                                                          \
-    (5 * MQTT_SECOND) /* after a start, in which the clients of the last process can return \
-                       */
-#define SWEEP_MAX  (3600 * MQTT_SECOND)
-#define BUSY_DELAY (MQTT_SECOND / 10)
+#define TICK        (2 * NS_PER_SECOND)
+#define RETRY       (2 * NS_PER_SECOND)
+#define AFTER_DOUBT NS_PER_SECOND
+#define PEER_DEAD   (20 * NS_PER_SECOND) /* without a reply to a probe */
+#define PEER_FORGET (86400 * NS_PER_SECOND)
+/* of that time, for which this server must have reached the store */
+#define STORE_STEADY (10 * NS_PER_SECOND)
+/* after a start, in which the clients of the last process can return */
+#define WILL_GRACE (5 * NS_PER_SECOND)
+#define SWEEP_MAX  (3600 * NS_PER_SECOND)
+#define BUSY_DELAY (NS_PER_SECOND / 10)
 
 enum { BUSY_MAX = 128, BUSY_WILLS_MAX = 2048, RANGES_MAX = 128, PEERS_MAX = 1024 };
 
@@ -225,7 +223,7 @@ static void choose_will(struct watch *w, struct mqtt_session *s, int64_t now)
         s->will = take_will(w->reaper, &w->note);
         s->holds_note = true;
     } else if (s->will != NULL && life->will_due == 0) {
-        life->will_due = life->left + s->will->delay * MQTT_SECOND;
+        life->will_due = life->left + s->will->delay * NS_PER_SECOND;
     }
     if (s->will == NULL || life->clean || life->will_due <= now)
         life->will_due = 0;
@@ -300,7 +298,7 @@ static void inspect(void *ctx)
         return;
     if (w->note.will == NULL &&
         r->busy + atomic_load(&r->account->reaping) >= (w->has_will ? BUSY_WILLS_MAX : BUSY_MAX)) {
-        schedule(w, BUSY_DELAY + (int64_t)(w->link.link.hash % (uint64_t)MQTT_SECOND));
+        schedule(w, BUSY_DELAY + (int64_t)(w->link.link.hash % (uint64_t)NS_PER_SECOND));
         return;
     }
     const struct mqtt_request q = mqtt_record_get(r->account, w->hash, room);

@@ -1,6 +1,8 @@
 /* o.dat: the consumer state in a file. */
 #include "store/consumer/consumer_state.h"
 
+#include "base/duration.h"
+
 #include <stdio.h>
 
 #define MAGIC       22
@@ -8,7 +10,6 @@
 #define SKIPPED_TAG 'S' /* before skipped_through, after that */
 #define FILTERS_TAG 'F' /* before the digest of the filters, after that */
 #define REMARKS_TAG 'R' /* before the length of the remarks, after that */
-#define SECOND      1000000000LL
 #define BAD_BIT     (1ULL << 63)
 #define ENTRY_MIN1  2 /* bytes that an entry takes at least: version 1 has no consumer sequence */
 #define ENTRY_MIN2  3
@@ -17,12 +18,12 @@
 /* Nearest second, as time is rounded there. */
 static int64_t to_second(int64_t ns)
 {
-    int64_t s = ns / SECOND, rest = ns % SECOND;
+    int64_t s = ns / NS_PER_SECOND, rest = ns % NS_PER_SECOND;
     if (rest < 0) {
         s--;
-        rest += SECOND;
+        rest += NS_PER_SECOND;
     }
-    return rest >= SECOND / 2 ? s + 1 : s;
+    return rest >= NS_PER_SECOND / 2 ? s + 1 : s;
 }
 
 static void encode_pending(const struct consumer_state *s, int64_t now, struct byte_buf *out)
@@ -39,7 +40,7 @@ static void encode_pending(const struct consumer_state *s, int64_t now, struct b
         for (size_t i = 0; i < count; i++) {
             to += put_uv(to, e[i].key - floor.stream);
             to += put_uv(to, e[i].a - floor.consumer);
-            to += put_uv(to, zigzag(wrap_sub(base, e[i].b / SECOND)));
+            to += put_uv(to, zigzag(wrap_sub(base, e[i].b / NS_PER_SECOND)));
         }
         out->len = (size_t)(to - out->ptr);
     }
@@ -97,7 +98,7 @@ static bool decode_pending(struct consumer_state *s, struct byte_reader *r, unsi
     int64_t base = take_sv(r);
     if (r->bad || count > reader_left(r) / (version == 1 ? ENTRY_MIN1 : ENTRY_MIN2))
         return false;
-    s->written_at = version > 1 && base > 0 && base < INT64_MAX / SECOND ? base * SECOND : 0;
+    s->written_at = version > 1 && base > 0 && base < INT64_MAX / NS_PER_SECOND ? base * NS_PER_SECOND : 0;
     for (uint64_t i = 0; i < count; i++) {
         uint64_t sseq = take_uv(r) + s->floor.stream;
         uint64_t dseq = version == 1 ? 0 : take_uv(r) + s->floor.consumer;
@@ -109,7 +110,7 @@ static bool decode_pending(struct consumer_state *s, struct byte_reader *r, unsi
             return false;
         e->a = dseq;
         t = version == 1 ? wrap_add(t, base) : wrap_sub(base, t);
-        e->b = (int64_t)((uint64_t)t * (uint64_t)SECOND);
+        e->b = (int64_t)((uint64_t)t * (uint64_t)NS_PER_SECOND);
         s->waiting += e->b == CONSUMER_WAITING;
         s->held += consumer_is_held(e->b);
     }

@@ -1,5 +1,6 @@
 #include "store/consumer/state_log.h"
 
+#include "base/duration.h"
 #include "store/files.h"
 #include "store/format/hash.h"
 
@@ -7,7 +8,6 @@
 
 #define FILE_MAX      (UINT64_C(1) << 32)
 #define VERSIONS_SIZE 16
-#define SECOND        INT64_C(1000000000)
 
 enum { IS_PENDING = 1, IS_REDELIVERED = 2, IS_CARRIER = 4 };
 
@@ -88,7 +88,7 @@ static void put_entry(const struct consumer_state *s, uint64_t seq, struct byte_
     buf_u8(out, (uint8_t)((p != NULL ? IS_PENDING : 0) | (r != NULL ? IS_REDELIVERED : 0)));
     if (p != NULL) {
         buf_uv(out, p->a);
-        buf_sv(out, p->b / SECOND);
+        buf_sv(out, p->b / NS_PER_SECOND);
     }
     if (r != NULL)
         buf_uv(out, r->a);
@@ -181,7 +181,7 @@ static enum store_rc take_value(struct seqmap *map, uint64_t seq, bool is_set, b
         return STORE_NO_MEMORY;
     e->a = take_uv(r);
     if (has_time)
-        e->b = (int64_t)((uint64_t)take_sv(r) * (uint64_t)SECOND);
+        e->b = (int64_t)((uint64_t)take_sv(r) * (uint64_t)NS_PER_SECOND);
     return STORE_OK;
 }
 

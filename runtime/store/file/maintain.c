@@ -2,13 +2,14 @@
 #include "store/file/fs_private.h"
 #include "store/file/write/notes.h"
 
+#include "base/duration.h"
 #include "base/turn_work.h"
 
 #define BLOCKS_A_CALL  16
 #define LIMITS_A_CALL  10000 /* removals for an update that was abandoned */
-#define MINOR_APART    1000000000LL
-#define INDEX_INTERVAL (120LL * 1000000000)
-#define IDLE_CLOSE     (30LL * 1000000000)
+#define MINOR_APART    NS_PER_SECOND
+#define INDEX_INTERVAL (120 * NS_PER_SECOND)
+#define IDLE_CLOSE     (30 * NS_PER_SECOND)
 
 /* A block that a running purge has not passed yet would have to be compacted twice. */
 static bool awaits_purge(const struct block *b)

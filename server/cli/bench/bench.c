@@ -9,8 +9,8 @@
 #include <stdlib.h>
 
 enum { ROUNDS = 3, ROUNDS_MAX = 99 };
-#define SUITE_DURATION  CLI_SECOND
-#define SINGLE_DURATION (3 * CLI_SECOND)
+#define SUITE_DURATION  NS_PER_SECOND
+#define SINGLE_DURATION (3 * NS_PER_SECOND)
 
 static bool names_tls(const char *urls)
 {

@@ -8,6 +8,8 @@
 #include "server/cli/settings.h"
 #include "server/cli/template.h"
 
+#include "base/duration.h"
+
 enum {
     SIZE = 128,
     MESSAGES = 100000, /* between two commands, which must agree */
@@ -133,7 +135,7 @@ static void prepare_pulls(struct traffic *t, enum load load)
     slice config =
         cli_format("{\"ack_policy\":\"%s\",\"ack_wait\":%lld,\"max_ack_pending\":%llu,\"max_waiting\":%d,"
                    "\"mem_storage\":%s}",
-                   acks, (long long)(3600 * CLI_SECOND), (unsigned long long)pending, 4 * CLIENTS_MAX,
+                   acks, (long long)(3600 * NS_PER_SECOND), (unsigned long long)pending, 4 * CLIENTS_MAX,
                    load == LOAD_ORDERED ? "true" : "false");
     api_put_consumer(SLICE_LIT("the benchmark's consumer"), stream, name,
                      json_set(config, "durable_name", json_of_text(slice_str(name))), "create");
@@ -232,8 +234,8 @@ static struct traffic common_traffic(enum load load, int64_t duration)
     if (flag_number("throughput", 0) != 0)
         t.rate = (double)number("throughput", 0, NUMBER_MAX);
     else if (flag_number("sleep", 0) > 0)
-        t.rate =
-            (double)(load == LOAD_SUB ? 1 : t.senders) * (double)CLI_SECOND / (double)flag_number("sleep", 0);
+        t.rate = (double)(load == LOAD_SUB ? 1 : t.senders) * (double)NS_PER_SECOND /
+                 (double)flag_number("sleep", 0);
     return t;
 }
 

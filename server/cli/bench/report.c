@@ -8,7 +8,7 @@
 
 static double per_second(const struct measurement *m, uint64_t amount)
 {
-    return (double)amount * (double)CLI_SECOND / (double)(m->elapsed + 1);
+    return (double)amount * (double)NS_PER_SECOND / (double)(m->elapsed + 1);
 }
 
 double measurement_rate(const struct measurement *m)

@@ -13,7 +13,7 @@
 #include <time.h>
 
 enum { BURSTS = 1024, BURST_BYTES = 128 << 10, WINDOW_BYTES = 2 << 20, KEY_DIGITS = 10, ID_LEN = 12 };
-#define TICK (CLI_SECOND / 10)
+#define TICK (NS_PER_SECOND / 10)
 
 struct client {
     struct wire wire;   /* first, so that a callback finds its client */
@@ -45,7 +45,7 @@ static uint64_t smaller(uint64_t a, uint64_t b)
 
 static double seconds(void)
 {
-    return (double)(run.now - run.start) / (double)CLI_SECOND;
+    return (double)(run.now - run.start) / (double)NS_PER_SECOND;
 }
 
 /* ---- receiving ---- */
@@ -267,7 +267,7 @@ static int64_t processor_time(void)
 {
     struct timespec t = {0};
     clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &t);
-    return (int64_t)t.tv_sec * CLI_SECOND + t.tv_nsec;
+    return (int64_t)t.tv_sec * NS_PER_SECOND + t.tv_nsec;
 }
 
 static void show_progress(uint64_t done)

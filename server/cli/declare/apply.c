@@ -102,7 +102,7 @@ static slice put_consumer(const struct item *item, const char *action)
                 json_get_key(json_get(item->info, "config.metadata"), key).len ==
             0)
         plain = json_set(plain, "metadata.midge.expire_after", SLICE_EMPTY);
-    for (int64_t deadline = connection_deadline();; cli_sleep(CLI_SECOND / 4)) {
+    for (int64_t deadline = connection_deadline();; cli_sleep(NS_PER_SECOND / 4)) {
         slice reply = api_try_put_consumer(item->stream, item->name, item->wanted, action);
         if (api_error(reply) == JS_ERR_CONSUMER_INVALID_POLICY && !slice_eq(plain, item->wanted))
             reply = api_try_put_consumer(item->stream, item->name, plain, action);

@@ -4,7 +4,7 @@
 #include "server/cli/json.h"
 #include "server/cli/output.h"
 
-#define DAY (86400 * CLI_SECOND)
+#define DAY (86400 * NS_PER_SECOND)
 
 const struct codec_json_table *config_table(const struct config_kind *kind)
 {

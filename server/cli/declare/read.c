@@ -5,7 +5,7 @@
 #include "server/cli/declare/declare_private.h"
 #include "server/cli/json.h"
 
-#define PLAIN_DURATION_MIN (CLI_SECOND / 1000) /* A smaller number is seconds that lack their unit. */
+#define PLAIN_DURATION_MIN (NS_PER_SECOND / 1000) /* A smaller number is seconds that lack their unit. */
 
 __attribute__((noreturn)) static void refuse(const struct cfg_value *v, slice key, const char *wanted)
 {

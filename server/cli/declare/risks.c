@@ -76,7 +76,7 @@ static void judge_limits(struct risks *r, const struct config_changes *c, slice 
             CLI_S(output_duration(age)), messages,
             messages > 0 && now > first
                 ? cli_str(cli_format(", and the oldest is %.*s old",
-                                     CLI_S(output_duration((now - first) / CLI_SECOND * CLI_SECOND))))
+                                     CLI_S(output_duration((now - first) / NS_PER_SECOND * NS_PER_SECOND))))
                 : "");
     if (is_lowered(c, "max_msgs_per_subject"))
         add(r, RISK_REMOVES,

@@ -11,7 +11,7 @@
 
 #include <sys/stat.h>
 
-#define TTL_MIN (CLI_SECOND / 10)
+#define TTL_MIN (NS_PER_SECOND / 10)
 
 enum { CHUNK = 128 << 10, IN_FLIGHT_BYTES = 2 << 20, IN_FLIGHT_MAX = 256, NUID_LEN = 22, API_SEALED = 10109 };
 

@@ -8,7 +8,7 @@
 #include <errno.h>
 #include <time.h>
 
-enum { CLIENTS_MAX = 64, NS_PER_MS = 1000000 };
+enum { CLIENTS_MAX = 64 };
 
 static struct sim_client *clients[CLIENTS_MAX];
 static int client_count;

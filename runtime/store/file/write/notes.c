@@ -4,6 +4,7 @@
  * a sync interval. An edit at offset 0 would replace the file, so the frames begin at FIRST_FRAME. */
 #include "store/notes.h"
 
+#include "base/duration.h"
 #include "store/file/write/notes.h"
 
 #include "store/file/write/write.h"
@@ -20,7 +21,6 @@
 #define READ_AHEAD   (256u << 10) /* bytes */
 #define UNSYNCED_MAX (256u << 10) /* bytes that a sync interval keeps in memory */
 #define DEFER_FROM   (16u << 10)  /* bytes of a commit; the journal is faster for a smaller one */
-#define NS_PER_S     INT64_C(1000000000)
 #define KEY_CONTEXT  SLICE_LIT(".notes")
 
 struct notes {
@@ -202,9 +202,10 @@ void notes_precede_removal(struct file_store *fs, uint64_t seq)
 void notes_catch_up(struct file_store *fs, int64_t now)
 {
     struct notes *n = fs->notes;
-    if (n == NULL || n->lag != LAG_WAITING || fs->failure != STORE_OK || n->caught_up_s == now / NS_PER_S)
+    if (n == NULL || n->lag != LAG_WAITING || fs->failure != STORE_OK ||
+        n->caught_up_s == now / NS_PER_SECOND)
         return;
-    n->caught_up_s = now / NS_PER_S;
+    n->caught_up_s = now / NS_PER_SECOND;
     store_notes_flush(&fs->base);
 }
 
