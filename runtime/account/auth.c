@@ -480,7 +480,7 @@ static bool compile_permissions(struct auth *a, const struct oidc_rule *rule,
     struct permissions_config config;
     slice invalid;
     *out = NULL;
-    if (rule->user.permissions == NULL && oidc_next_added(issuer, rule, a->bearer) == NULL)
+    if (rule->user.permissions == NULL && !rule->adds_up)
         return true;
     if (!oidc_permissions_for(rule, issuer, a->bearer, &config))
         return false;

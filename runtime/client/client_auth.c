@@ -244,6 +244,10 @@ static void close_unchecked(struct client *c, const struct auth_attempt *t)
         atomic_fetch_add(&c->host->refused_logins[AUTH_KEYS_UNAVAILABLE], 1);
     if (!t->reload)
         client_err(c, "%s", lacks_keys ? "Issuer Keys Unavailable" : "Authentication Timeout");
+    if (!t->reload && lacks_keys) { /* for nats.js, as in refuse_expired */
+        client_err(c, "Authentication Timeout");
+        client_err(c, "Issuer Keys Unavailable");
+    }
     client_close(c, CLOSE_AUTH_TIMEOUT);
 }
 

@@ -1,4 +1,5 @@
 /* A client as the target of subscriptions. Everything here runs on the loop of whoever publishes. */
+#include "account/reply_prefix.h"
 #include "client/client_private.h"
 #include "client/client_principal.h"
 #include "delivery/msg_trace.h"
@@ -56,6 +57,16 @@ static void note_stall(struct origin *from, const struct outbox *o)
         from->stall = wait;
 }
 
+/* A pull or a push consumer outlasts the grant by which it began. So the inbox of a user with grants receives
+ * only those deliveries that the user may ack. */
+static bool lacks_consumer(const struct permissions *p, const struct message *m)
+{
+    const slice ack = reply_prefix_strip(m->reply);
+    return slice_starts(ack, SLICE_LIT("$JS.ACK.")) && permissions_have_grants(p) &&
+           slice_starts(reply_prefix_strip(m->subject), SLICE_LIT("_INBOX")) &&
+           !permissions_publish(p, NULL, ack);
+}
+
 /* A consumer's delivery shows the stored subject. Only the deny list applies to that, so that a user who may
  * subscribe to nothing but its inboxes can consume. */
 static bool denies(const struct client *to, const struct sub *sub, const struct message *m)
@@ -63,7 +74,7 @@ static bool denies(const struct client *to, const struct sub *sub, const struct 
     const struct permissions *p = to->principal.perms;
     return !permissions_receive(p, m->subject, sub_queue(sub)) ||
            (m->shown.len > 0 && !permissions_deliver(p, m->shown, sub_queue(sub))) ||
-           permissions_hides_mqtt(p, m->subject, sub_queue(sub));
+           permissions_hides_mqtt(p, m->subject, sub_queue(sub)) || lacks_consumer(p, m);
 }
 
 void client_withhold(struct client *c, const struct delivery *d, struct account *a, slice subject,
@@ -80,11 +91,25 @@ void client_withhold(struct client *c, const struct delivery *d, struct account 
             client_quote(subject, quoted), permissions_rule(p, false, subject, queue, rule));
 }
 
+static void withhold_delivery(struct client *c, const struct delivery *d, const struct message *m)
+{
+    char ack[CLIENT_QUOTE_MAX];
+    if (withheld_count(d, d->account, &c->principal.withheld_logged, true) && client_may_log(c, LOG_WRN))
+        log_wrn(c->host->log,
+                "%s - Withheld a consumer's message, because the user may not publish its ack %s; further "
+                "ones are only counted",
+                c->label, client_quote(m->reply, ack));
+}
+
 static __attribute__((noinline)) bool withholds(const struct delivery *d, struct client *to,
                                                 const struct sub *sub, const struct message *m)
 {
     if (!denies(to, sub, m))
         return false;
+    if (lacks_consumer(to->principal.perms, m)) {
+        withhold_delivery(to, d, m);
+        return true;
+    }
     bool routed = permissions_receive(to->principal.perms, m->subject, sub_queue(sub));
     client_withhold(to, d, d->account, routed ? message_shown(m) : m->subject, sub_queue(sub));
     return true;
@@ -155,7 +180,9 @@ static size_t take_run(struct delivery *d, struct origin *from, struct sub *sub,
     if ((const void *)to == from->self && from->no_echo)
         return 0;
     outbox_lock(o);
-    if (judge(d, to, from, sub, &(struct message){.subject = run.items[0].subject}) != DELIVERY_YES) {
+    if (judge(d, to, from, sub,
+              &(struct message){.subject = run.items[0].subject, .reply = run.items[0].reply}) !=
+        DELIVERY_YES) {
         outbox_unlock(o);
         return 0;
     }
@@ -163,7 +190,8 @@ static size_t take_run(struct delivery *d, struct origin *from, struct sub *sub,
         run.count = (size_t)(sub->max - sub->delivered);
     for (size_t i = 1; (sub->flags & CLIENT_SUB_FILTERED) && i < run.count; i++) {
         const struct message m = message_of_run(run, i);
-        if (!slice_eq(m.subject, run.items[0].subject) && denies(to, sub, &m))
+        if (slice_eq(m.subject, run.items[0].subject) ? lacks_consumer(to->principal.perms, &m)
+                                                      : denies(to, sub, &m))
             run.count = i;
     }
     uint64_t msgs = o->msgs, bytes = o->bytes;

@@ -138,13 +138,16 @@ static void on_expired(void *ctx, bool account)
 }
 
 /* The client may have a current token at its next attempt. Clients give up after two errors that they know to
- * be about authentication, so this one has other words. */
+ * be about authentication, so the first and the last error have other words. nats.js ends an attempt only at
+ * an error that it knows, and counts that one only if it directly follows another. */
 static void refuse_expired(struct client *c, const struct auth_attempt *t)
 {
     if (t->reload) {
         on_expired(c, false);
         return;
     }
+    client_err(c, "Token Expired");
+    client_err(c, "User Authentication Expired");
     client_err(c, "Token Expired");
     client_report(c, CLIENT_REFUSED, close_reason_text(CLOSE_AUTH_EXPIRED), false);
     client_close(c, CLOSE_AUTH_EXPIRED);

@@ -39,13 +39,41 @@ static bool may_publish(struct targets_check *c, const char *what, slice pattern
                               : permissions_rule(c->permissions, true, pattern, SLICE_EMPTY, rule));
 }
 
+typedef bool (*target_fn)(struct targets_check *, const char *what, slice pattern);
+
+static bool check_below(struct targets_check *c, target_fn allows, const char *what, slice prefix,
+                        const char *rest)
+{
+    char text[SUBJECT_MAX];
+    struct codec_out pattern = codec_out_on(text, sizeof text);
+    codec_out_put(&pattern, prefix);
+    codec_out_put(&pattern, slice_str(rest));
+    return codec_out_ok(&pattern) ? allows(c, what, codec_out_slice(&pattern))
+                                  : targets_refuse(c, what, prefix, "too long");
+}
+
+/* One message can roll up a whole bucket or object store. Returns false if the pattern leads into one, and a
+ * user with grants may not write all of that. */
+static bool may_empty_buckets(struct targets_check *c, const char *what, slice pattern)
+{
+    slice rest = pattern, space, bucket;
+    if (!permissions_have_grants(c->permissions) ||
+        !(codec_subject_collide(pattern, SLICE_LIT("$KV.*.>")) ||
+          codec_subject_collide(pattern, SLICE_LIT("$O.*.>"))) ||
+        !codec_subject_token(&rest, &space) || !codec_subject_token(&rest, &bucket) ||
+        slice_eq_str(bucket, ">"))
+        return true;
+    return check_below(c, may_publish, what, slice_first(pattern, space.len + 1 + bucket.len), ".>");
+}
+
 static bool overlaps_api(slice pattern)
 {
     return codec_subject_collide(pattern, SLICE_LIT("$JS.API.>")) ||
            codec_subject_collide(pattern, SLICE_LIT("$JS.*.API.>"));
 }
 
-/* The API would take what a server or a responder sends there for a request, whose targets nobody checks. */
+/* The API would take what a server or a responder sends there for a request, whose targets nobody checks.
+ * A bucket would obey the Nats-Rollup header of a stored message that is forwarded to it. */
 static bool may_relay_to(struct targets_check *c, const char *what, slice pattern)
 {
     if (pattern.len == 0)
@@ -56,7 +84,7 @@ static bool may_relay_to(struct targets_check *c, const char *what, slice patter
         is_api = slice_starts(import->subject, SLICE_LIT("$JS.")) && overlaps_api(import->subject) &&
                  codec_subject_collide(pattern, import->local);
     }
-    return may_publish(c, what, pattern) &&
+    return may_publish(c, what, pattern) && may_empty_buckets(c, "forwarding into", pattern) &&
            (!is_api ||
             targets_refuse(c, what, pattern, "hardening.check_targets keeps it from the JetStream API"));
 }
@@ -137,19 +165,6 @@ static const struct codec_json_field request_rows[] = {
 static const struct codec_json_table request_table =
     CODEC_JSON_TABLE("request", struct request, request_rows);
 
-typedef bool (*target_fn)(struct targets_check *, const char *what, slice pattern);
-
-static bool check_below(struct targets_check *c, target_fn allows, const char *what, slice prefix,
-                        const char *rest)
-{
-    char text[SUBJECT_MAX];
-    struct codec_out pattern = codec_out_on(text, sizeof text);
-    codec_out_put(&pattern, prefix);
-    codec_out_put(&pattern, slice_str(rest));
-    return codec_out_ok(&pattern) ? allows(c, what, codec_out_slice(&pattern))
-                                  : targets_refuse(c, what, prefix, "too long");
-}
-
 /* From its first function or reference on, a destination can become any number of tokens. */
 static bool may_republish(struct targets_check *c, slice dest)
 {
@@ -219,18 +234,10 @@ static slice header_of(slice hdr, const char *name)
     return codec_headers_get(hdr, slice_str(name), &value) ? value : SLICE_EMPTY;
 }
 
-/* One message can roll up a whole bucket or object store, so a user with grants must be allowed to write all
- * of it. */
 static bool may_roll_up(struct targets_check *c, const struct message *m)
 {
     const slice rollup = header_of(m->hdr, "Nats-Rollup");
-    slice rest = m->subject, space, bucket;
-    if (rollup.len == 0 || slice_eq_str(rollup, "sub") || !permissions_have_grants(c->permissions) ||
-        !codec_subject_token(&rest, &space) || !codec_subject_token(&rest, &bucket) ||
-        !(slice_eq_str(space, "$KV") || slice_eq_str(space, "$O")))
-        return true;
-    return check_below(c, may_publish, "rollup of", slice_first(m->subject, space.len + 1 + bucket.len),
-                       ".>");
+    return rollup.len == 0 || slice_eq_str(rollup, "sub") || may_empty_buckets(c, "rollup of", m->subject);
 }
 
 bool targets_allowed(struct targets_check *c, const struct message *m)

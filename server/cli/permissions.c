@@ -85,6 +85,9 @@ static size_t read_grants(struct grant *grants)
                 const struct grant g = {kind, cli_split(&rest, ',')};
                 if (grant_fault(&g) != NULL)
                     cli_fail(CLI_USAGE, "--%s \"%.*s\": %s", flag, CLI_S(g.name), grant_fault(&g));
+                if (memmem(g.name.ptr, g.name.len, "{{", 2) != NULL)
+                    cli_fail(CLI_USAGE, "--%s \"%.*s\": only an OIDC rule can have a placeholder", flag,
+                             CLI_S(g.name));
                 if (grants != NULL)
                     grants[count] = g;
                 count++;

@@ -527,9 +527,41 @@ static const char *sum_fault(const struct oidc_issuer *issuer, const struct oidc
     return NULL;
 }
 
+/* Returns the first subject of the permissions that has a placeholder, or an empty slice. */
+static slice find_placeholder(const struct permissions_config *p)
+{
+    const struct permission_list *lists[] = {&p->subscribe.allow, &p->subscribe.deny, &p->publish.allow,
+                                             &p->publish.deny, &p->replies};
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+        for (size_t k = 0; k < lists[i]->count; k++) {
+            const slice subject = lists[i]->items[k].subject;
+            if (memmem(slice_ptr(subject), subject.len, "{{", 2) != NULL)
+                return subject;
+        }
+    }
+    return SLICE_EMPTY;
+}
+
+/* Without grants, braces are ordinary characters of a subject, as in the Go server. */
+static void check_users_need_no_claims(struct opt_reader *r)
+{
+    for (size_t i = 0; i < r->o->user_count; i++) {
+        const struct permissions_config *p = r->o->users[i].permissions;
+        const slice subject = p != NULL && p->has_grants ? find_placeholder(p) : SLICE_EMPTY;
+        if (subject.len > 0) {
+            opt_error(r, NULL,
+                      "a configured user has no claims to fill the placeholder in %s: only an OIDC rule can "
+                      "have one",
+                      opt_quote(r, subject));
+            return;
+        }
+    }
+}
+
 void opt_check_oidc(struct opt_reader *r)
 {
     const struct oidc_config *config = r->o->oidc;
+    check_users_need_no_claims(r);
     if (config == NULL)
         return;
     if (opt_operator_mode(&r->o->operator)) {

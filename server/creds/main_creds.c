@@ -322,6 +322,9 @@ static size_t read_grants(const struct call *c, struct grant *grants)
             const struct grant one = {(enum grant_kind)(g->id - OPT_GRANT), cli_split(&rest, ',')};
             if (grant_fault(&one) != NULL)
                 die_with(CLI_USAGE, "--%s \"%.*s\": %s", name_of(g->id), CLI_S(one.name), grant_fault(&one));
+            if (memmem(one.name.ptr, one.name.len, "{{", 2) != NULL)
+                die_with(CLI_USAGE, "--%s \"%.*s\": only an OIDC rule can have a placeholder", name_of(g->id),
+                         CLI_S(one.name));
             if (grants != NULL)
                 grants[count] = one;
             count++;

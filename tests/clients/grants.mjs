@@ -36,6 +36,7 @@ const USERS = `authorization { timeout: 30, users: [{ user: admin, password: p }
     ${Object.entries(GRANTS).map((grant) => user(grant[0], line(grant) + (grant[0] === 'manage_stream' ? ', subscribe: "own.>"' : ''))).join('\n')}
     ${user('all', `${Object.entries(GRANTS).map(line).join(', ')}, subscribe: "own.>"`)}
     ${user('copier', 'manage_stream: COPY, read_stream: ORDERS, read_bucket: prices, publish: "$KV.prices.mine"')}
+    ${user('ops', 'manage_stream: OPS, read_bucket: prices, use_consumer: "JOBS.ops", publish: ["ops.>", "$KV.prices.ops", "$O.files.M.ops"], subscribe: "ops.>", allow_responses: true')}
     ${user('denied', 'write_bucket: prices, publish { deny: "$KV.prices.fixed" }')}
 ] }`;
 
@@ -313,12 +314,105 @@ async function neighbours() {
     return close();
 }
 
+// ---- indirect ways ----
+
+function withHeader(name, value, headers = nats.headers()) {
+    headers.set(name, value);
+    return { headers };
+}
+
+// The user poses as the origin of its own source, and names the neighbour's subjects in its replies.
+async function posesAsOrigin(nc, admin, jsm) {
+    const requests = nc.subscribe('ops.api.CONSUMER.CREATE.>'), flow = admin.subscribe('$JS.FC.>');
+    await admin.flush();
+    const mine = await jetstreamManager(nc, { ...PATIENT });
+    await mine.streams.add({ name: 'OPS', sources: [{ name: 'R', external: { api: 'ops.api', deliver: 'ops.to' } }] });
+    const answer = async (more) => {
+        const request = await next(requests), config = { ...request.json().config, ...more };
+        request.respond(JSON.stringify({ stream_name: 'R', name: 'c', config, delivered: { consumer_seq: 0, stream_seq: 0 } }));
+        return config.deliver_subject;
+    };
+    await answer({ deliver_subject: '_INBOX_admin.>' });
+    await until('the refusal', async () => /wrong deliver subject/.test((await jsm.streams.info('OPS')).sources[0].error?.description));
+    const to = await answer({});
+    await until('the flow control reply', async () => {
+        for (const subject of ['$KV.hr.a', 'hr', '$JS.FC.HR.packer.id', '$JS.FC.R.other.id', '$JS.FC.R.c.*', '$JS.FC.R.c.id']) {
+            nc.publish(to, '', withHeader('Nats-Consumer-Stalled', subject, nats.headers(100, 'Idle Heartbeat')));
+            nc.publish(to, '', { headers: nats.headers(100, 'FlowControl Request'), reply: subject });
+        }
+        await nc.flush();
+        return flow.getReceived() > 0;
+    });
+    assert.equal((await next(flow)).subject, '$JS.FC.R.c.id');
+    await mine.streams.delete('OPS');
+}
+
+// A stored message can have Nats-Rollup, so the writer of one key may not have anything forwarded to it.
+async function forwardsRollup(peer) {
+    const p = await prober(peer, 'ops');
+    for (const key of ['$KV.prices.ops', '$O.files.M.ops']) {
+        p.refused('$JS.API.STREAM.CREATE.OPS', { name: 'OPS', subjects: ['ops.a'], republish: { src: 'ops.a', dest: key } });
+        p.refused('$JS.API.CONSUMER.CREATE.OPS.c', { stream_name: 'OPS', config: { name: 'c', deliver_subject: key } });
+        for (const subject of ['$JS.API.DIRECT.GET.OPS', '$JS.API.CONSUMER.MSG.NEXT.OPS.c'])
+            p.refused(subject, { seq: 1 }, { reply: key });
+    }
+    await p.finish();
+}
+
+async function acksForeignJobs(nc, admin, jsm, replicas) {
+    await jsm.streams.add({ name: 'JOBS', subjects: ['jobs.*'], retention: 'workqueue', num_replicas: replicas });
+    await jsm.consumers.add('JOBS', { durable_name: 'ops', filter_subject: 'jobs.ops', ack_policy: 'explicit' });
+    for (const team of ['hr', 'hr', 'hr', 'ops'])
+        await jetstream(admin, { ...PATIENT }).publish(`jobs.${team}`);
+    const own = await (await jetstream(nc, { ...PATIENT }).consumers.get('JOBS', 'ops')).next();
+    ['+ACK', '+TERM', '+NXT'].forEach((ack, i) => nc.publish(`$JS.ACK.JOBS.ops.1.${i + 1}.1.1.0`, ack));
+    assert.ok(await own.ackAck(PATIENT));
+    const left = async () => (await jsm.streams.info('JOBS', { subjects_filter: '>' })).state.subjects ?? {};
+    await until('the removal of its own job', async () => !('jobs.ops' in await left()));
+    assert.deepEqual(await left(), { 'jobs.hr': 3 });
+    await jsm.streams.delete('JOBS');
+}
+
+async function indirectWays(count) {
+    const { peers, admin, jsm, close } = await start(count);
+    const before = await snapshot(jsm), nc = await connect(peers.at(-1), 'ops');
+    await posesAsOrigin(nc, admin, jsm);
+    await forwardsRollup(peers.at(-1));
+    for (const replicas of new Set([1, count]))
+        await acksForeignJobs(nc, admin, jsm, replicas);
+    await nc.close();
+    assert.deepEqual(await snapshot(jsm), before);
+
+    // A reload withdraws the grants of an open pull and of a push consumer.
+    const [peer] = peers.slice(-1), users = [await connect(peer, 'use_consumer'), await connect(peer, 'read_bucket')];
+    const inboxes = [users[0].subscribe('_INBOX_use_consumer.pull'), users[1].subscribe('_INBOX_read_bucket.push')];
+    users[0].publish('$JS.API.CONSUMER.MSG.NEXT.ORDERS.packer', '100', { reply: inboxes[0].getSubject() });
+    await (await jetstreamManager(users[1], { ...PATIENT })).consumers.add('KV_prices',
+        { durable_name: 'kept', ack_policy: 'none', deliver_subject: inboxes[1].getSubject() });
+    const received = () => inboxes.map((inbox) => inbox.getReceived());
+    await until('the deliveries', async () => `${received()}` === '4,1');
+    writeFileSync(peer.config, readFileSync(peer.config, 'utf8').replace('use_consumer: "ORDERS.packer", inbox', 'inbox').replace('read_bucket: "prices", inbox', 'inbox'));
+    peer.child.kill('SIGHUP');
+    for (const one of users)
+        await until('the reload', async () => (await one.request('$SYS.REQ.USER.INFO')).json().data.permissions.publish.allow.length === 1);
+    for (const [subject, stream] of [['orders', 'ORDERS'], ['$KV.prices.a', 'KV_prices']]) {
+        await admin.request(subject, 'later', PATIENT);
+        await peer.logs(new RegExp(`may not publish its ack "\\$JS.ACK.*${stream}`));
+    }
+    await Promise.all(users.map((one) => one.flush()));
+    assert.deepEqual(received(), [4, 1]);
+    await Promise.all(users.map((one) => one.close()));
+    return close();
+}
+
 // ---- tests ----
 
 const tests = {
     'each grant does its job on one server': () => doJobs(1),
     'each grant does its job on three servers': () => doJobs(3),
     'no request reaches a neighbour': neighbours,
+    'no indirect way passes a grant on one server': () => indirectWays(1),
+    'no indirect way passes a grant on three servers': () => indirectWays(3),
 
     async 'a deny list wins, and a reader neither drains, mirrors nor rolls up'() {
         const { peers: [peer], close } = await start(1);
@@ -368,6 +462,13 @@ const tests = {
             const { code, out, err } = await check(ofUser(wrong));
             assert.ok(code !== 0 && (out + err).includes(wrong.split(':')[0]), `${wrong}: ${out}${err}`);
         }
+        for (const config of [ofUser('inbox: "_INBOX_{{sub}}"'), ofUser('read_bucket: a, publish: "a.{{sub}}"'),
+            'authorization { default_permissions { read_bucket: "{{sub}}" }, users: [{ user: a, password: p }] }']) {
+            const { code, out, err } = await check(config);
+            assert.ok(code !== 0 && /placeholder/.test(out + err), config);
+        }
+        assert.equal((await check(ofUser('publish: "a.{{sub}}"'))).code, 0);
+        assert.match((await midge(['server', 'permissions', '--inbox', '_INBOX_{{sub}}'])).err, /placeholder/);
         assert.notEqual((await check('cluster { name: C, port: -1, permissions { read_stream: a } }')).code, 0);
         assert.equal((await check(ofUser('inbox: "replies.>", subscribe: $inbox'))).code, 0);
         assert.doesNotMatch(await succeeds(['server', 'permissions', '-c', 'check.conf', 'a']), /publish/);
@@ -378,6 +479,7 @@ const tests = {
         await creds('operator', 'Acme');
         await creds('account', 'shop', '--disk', '1G');
         await creds('user', 'shop', 'ada', '--manage-bucket', 'own,more', '--offer-service', 'billing', '--inbox', '_INBOX_ada');
+        assert.match((await midge(['creds', '-d', 'operator', 'user', 'shop', 'bob', '--inbox', '_INBOX_{{sub}}'])).err, /placeholder/);
         const peer = await Peer.start(`jetstream {}\n${await creds('config')}`);
         const login = ['-s', `127.0.0.1:${peer.port}`, '--creds', 'operator/shop/ada.creds', '--timeout', '30s'];
         await succeeds(['kv', 'add', 'more', ...login]);
@@ -392,7 +494,10 @@ const tests = {
 };
 
 const REFUSALS = [VIOLATION, /Too many errors, some are not logged/];
+const INDIRECT = [...REFUSALS, /Withheld a consumer's message/, /stalled on flow control/, /wrong deliver subject/, /Problem copy_stopped/];
 expectWarnings({
+    'no indirect way passes a grant on one server': INDIRECT,
+    'no indirect way passes a grant on three servers': INDIRECT,
     '*': [PLAINTEXT],
     'no request reaches a neighbour': REFUSALS,
     'a deny list wins, and a reader neither drains, mirrors nor rolls up': REFUSALS,

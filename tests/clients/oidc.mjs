@@ -309,9 +309,9 @@ const tests = {
         assert.equal(await login(peer.port, { user: 'admin', pass: 'wrong' }), REFUSED);
         const counts = [...(await page(peer, 'metrics')).matchAll(/^gnatsd_refused_logins.*reason="(\w+)".* ([1-9]\d*)$/gm)].map((m) => `${m[1]} ${m[2]}`);
         assert.deepEqual(counts, ['credentials 1', 'token_claims 1', 'token_no_rule 1', 'token_expired 25']);
-        const nc = await peer.connect({ authenticator: nats.tokenAuthenticator(() => late.shift()), reconnect: true, reconnectTimeWait: 1, timeout: 1000,
-            maxReconnectAttempts: -1 });
-        late.push(...Array(20).fill(token())); // A loaded machine may time out.
+        const nc = await peer.connect({ authenticator: nats.tokenAuthenticator(() => late.shift()), reconnect: true, reconnectTimeWait: 1,
+            timeout: 60 * WAIT_MS, maxReconnectAttempts: -1 }); // No attempt may end by its timeout.
+        await assert.rejects(peer.connect({ token: stale }), /User Authentication Expired/);
         const back = status(nc, 'reconnect');
         await nc.reconnect();
         await within(back, 'the reconnect', 6 * WAIT_MS);

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Key, connectLine, keySet, now } from './oidc_issuer.mjs';
 import { Peer, runAll, within } from './peer.mjs';
-import { expectWarnings, LOGIN_REFUSED } from './warnings.mjs';
+import { expectWarnings, LOGIN_REFUSED, VIOLATION } from './warnings.mjs';
 
 const COUNT = Number(process.argv[2] ?? 10000);
 const ISSUERS = 100;
@@ -28,7 +28,7 @@ const subject = () => pick([() => `t.${reference()}.>`, () => `${reference()}.x`
 const entry = () => (below(6) ? subject() : `${subject()} q-${reference()}`);
 const patterns = () => [pick(['nats-*', 'nats-*', '*', 'blue', 'All *', '*.*']), ...some(1, () => 'red')];
 
-// Every user may request its info, and receive the reply.
+// Every allow list lets its user request its info, or receive the reply.
 function randomRule() {
     return {
         match: below(2) ? {} : { [pick(['groups', 'roles'])]: patterns() },
@@ -98,7 +98,12 @@ function oracle(rules, claims) {
     const [decider, ...later] = rules.filter((rule) => matches(rule, claims));
     const counted = [decider ?? refuse(), ...later.filter((rule) => decider.add_up && rule.add_up && rule.account === decider.account)];
     const lists = SIDES.map(([side, kind]) => normal(counted.flatMap((rule) =>
-        (rule.permissions?.[side][kind] ?? (kind === 'allow' ? ['>'] : [])).flatMap((text) => expand(text, rule, claims, kind === 'deny'))), kind === 'deny'));
+        (rule.permissions?.[side][kind] ?? []).flatMap((text) => expand(text, rule, claims, kind === 'deny'))), kind === 'deny'));
+    // Rules that add up allow only what they name.
+    if (decider.add_up && lists[2] === undefined)
+        return { verdict: 'Permissions Violation for Subscription to "_INBOX.a"' };
+    if (decider.add_up && lists[0] === undefined)
+        return { verdict: `Permissions Violation for Publish to "${INFO}"` };
     return { verdict: { account: decider.account, lists }, added: counted.length > 1 };
 }
 
@@ -146,6 +151,7 @@ async function compare() {
     return peer;
 }
 
-expectWarnings({ compare: [/OIDC token refused/, LOGIN_REFUSED, /Too many errors, some are not logged/, /so the rules after it never apply/] });
+expectWarnings({ compare: [/OIDC token refused/, LOGIN_REFUSED, VIOLATION,
+    /Too many errors, some are not logged/, /so the rules after it never apply/] });
 
 await runAll({ compare }, 900000);

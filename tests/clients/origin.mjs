@@ -40,6 +40,7 @@ const asked = (name, kind, stream, middle) =>
     `"direct":true,"sourcing":true,"metadata":{"_nats.${kind}.acc":"$G","_nats.${kind}.stream":"${stream}"` +
     `${middle[2] ?? ''}}},"action":""}`;
 
+const FLOW = '$JS.FC.O.one.id';
 const LEVEL_4 = 'Nats-Required-Api-Level: 4';
 const LEVEL_5 = 'Nats-Required-Api-Level: 5, Nats-Stream-Identity: ';
 const ALL = '"deliver_policy":"all",';
@@ -127,8 +128,8 @@ const tests = {
         await jsm.streams.add({ name: 'M', mirror: { name: 'O', external } });
         const to = grant(await next(requests), 'one', 6);
         await until(async () => (await jsm.streams.info('M')).state.first_seq === 7, 'the mirror begins where it may');
-        const flow = nc.subscribe('flow');
-        control(nc, to, 'FlowControl Request', {}, 'flow');
+        const flow = nc.subscribe(FLOW);
+        control(nc, to, 'FlowControl Request', {}, FLOW);
         const answer = await next(flow);
         const last = ['Nats-Last-Consumer', 'Nats-Last-Stream'].map((name) => answer.headers.get(name));
         assert.deepEqual(last, ['0', '6']);
@@ -143,9 +144,9 @@ const tests = {
         await jsm.streams.add({ name: 'S', sources: [{ name: 'O', external }] });
         const to = grant(await next(requests), 'one');
         const error = async () => (await jsm.streams.info('S')).sources[0].error?.err_code;
-        const flow = nc.subscribe('flow');
+        const flow = nc.subscribe(FLOW);
         await until(async () => {
-            heartbeat(nc, to, 0, { 'Nats-Consumer-Stalled': 'flow' });
+            heartbeat(nc, to, 0, { 'Nats-Consumer-Stalled': FLOW });
             return (await error()) === 10228;
         }, 'the error');
         assert.equal((await next(flow)).data.length, 0);

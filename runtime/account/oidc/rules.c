@@ -347,21 +347,21 @@ static struct permission_list *list_of(struct permissions_config *p, enum list_k
     return lists[kind];
 }
 
-/* Returns what a rule contributes to a sum. A missing allow list allows everything, and a sum has to say so.
- * The shared inbox would undo the private one of another rule. */
+/* Returns what a rule contributes to a sum. The shared inbox would undo the private one of another rule. */
 static struct permissions_config term_of(const struct oidc_rule *rule, bool has_own_inbox)
 {
-    static const struct permission_entry everything = {{(const uint8_t *)">", 1}, {NULL, 0}};
     struct permissions_config p =
         rule->user.permissions != NULL ? *rule->user.permissions : (struct permissions_config){.seed = 0};
-    if (!rule->adds_up)
-        return p;
-    if (p.publish.allow.count == 0 && !p.publish.restricted)
-        p.publish.allow = (struct permission_list){&everything, 1};
-    if (p.subscribe.allow.count == 0)
-        p.subscribe.allow = (struct permission_list){&everything, 1};
     p.subscribe.allow.count -= p.shares_inbox && has_own_inbox;
     return p;
+}
+
+/* Rules that add up allow only what they name, but an empty allow list would allow everything. */
+static void deny_if_unnamed(struct permission_rules *sum)
+{
+    static const struct permission_entry everything = {{(const uint8_t *)">", 1}, {NULL, 0}};
+    if (sum->allow.count == 0 && !sum->restricted)
+        sum->deny = (struct permission_list){&everything, 1};
 }
 
 static bool add_rules(struct expansion x, enum list_kind kind, bool has_own_inbox, struct sum *sum)
@@ -424,6 +424,10 @@ bool oidc_permissions_for(const struct oidc_rule *rule, const struct oidc_issuer
         if (sum.items != NULL && !add_rules(x, kind, has_own_inbox, &sum))
             return false;
         *list_of(out, kind) = (struct permission_list){sum.items, sum.count};
+    }
+    if (x.rule->adds_up) {
+        deny_if_unnamed(&out->publish);
+        deny_if_unnamed(&out->subscribe);
     }
     return !arena_failed(t->arena) || oidc_token_refuse(t, "out of memory");
 }

@@ -40,9 +40,11 @@ void settle(struct consumer *c, uint64_t dseq, uint64_t seq, bool tell, int64_t 
     const struct seqmap_entry *e = seqmap_get(&state_of(c)->pending, seq);
     const struct consumer_entry acked = {
         .kind = CONSUMER_ENTRY_ACKED, .consumer = e != NULL ? e->a : dseq, .stream = seq};
+    /* A client can ack any sequence, also that of a job outside the consumer's filters. */
+    const bool was_delivered = e != NULL || seqmap_get(&state_of(c)->redelivered, seq) != NULL;
     (void)decide(c, &acked, now);
     dequeue(c, seq);
-    if (tell && keeps_interest(c))
+    if (tell && was_delivered && keeps_interest(c))
         c->sink->settled(c->ctx, seq);
 }
 

@@ -1,4 +1,5 @@
 /* Handles what the origin's consumer delivers: messages, heartbeats and flow control requests. */
+#include "account/reply_prefix.h"
 #include "base/log.h"
 #include "jetstream/consumer/dead_copy.h"
 #include "jetstream/source/source_private.h"
@@ -7,6 +8,7 @@
 #include <inttypes.h>
 #include <midge/ack.h>
 #include <midge/headers.h>
+#include <midge/subject.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -261,6 +263,21 @@ static void put_number(struct codec_out *out, slice name, uint64_t value)
                                   slice_make(text, (size_t)snprintf(text, sizeof text, "%" PRIu64, value)));
 }
 
+/* Returns whether the subject is $JS.FC.[<domain>.<account hash>.]<stream>.<consumer>.<id> of the upstream's
+ * consumer. A client can pose as the origin, and no permission applies to what the server publishes. */
+static bool is_flow_subject(const struct upstream *in, slice subject)
+{
+    enum { SHORT = 5, LONG = 7 };
+    slice rest = reply_prefix_strip(subject), tokens[LONG + 1];
+    size_t count = 0;
+    if (!codec_subject_is_destination(subject) || !slice_starts(rest, SLICE_LIT("$JS.FC.")))
+        return false;
+    while (count <= LONG && codec_subject_token(&rest, &tokens[count]))
+        count++;
+    return (count == SHORT || count == LONG) && slice_eq(tokens[count - 3], in->config->name) &&
+           slice_eq(tokens[count - 2], codec_out_slice(&in->consumer));
+}
+
 void upstream_confirm(struct upstream *in)
 {
     const struct sourcing *s = in->all;
@@ -288,6 +305,8 @@ void upstream_confirm(struct upstream *in)
 static void on_flow_request(struct upstream *in, slice reply)
 {
     const struct sourcing_sink *sink = &in->all->options.sink;
+    if (!is_flow_subject(in, reply))
+        return;
     if (in->check.step != CHECK_DONE) { /* an empty reply opens the window and acknowledges nothing */
         sink->send(sink->ctx, &(struct stream_message){.subject = reply});
         return;
@@ -309,6 +328,8 @@ static void stalled(struct upstream *in, slice reply)
 {
     const struct sourcing *s = in->all;
     slice stream = s->config->name;
+    if (!is_flow_subject(in, reply))
+        return;
     if (in->flow_reply.len > 0)
         return; /* it has to wait: what it would remove is not safe here */
     if (!slice_eq(reply, codec_out_slice(&in->stalled))) {

@@ -647,8 +647,26 @@ static void warn_of_repeated_start(const struct upstream *in, int64_t now)
                    (const char *)in->config->name.ptr);
 }
 
+/* The server subscribes to the reply's deliver subject, and puts its consumer's name into requests. A client
+ * can pose as an external origin, so the subject may differ from the requested one only in its last token. */
+static bool has_foreign_subjects(const struct upstream *in, const struct answer *a)
+{
+    if (!in->config->has_external || in->config->has_consumer)
+        return false;
+    const slice deliver = a->config.deliver_subject;
+    slice prefix = text_of(&in->deliver);
+    while (prefix.len > 0 && prefix.ptr[prefix.len - 1] != '.')
+        prefix.len--;
+    return !codec_subject_is_destination(deliver) || !slice_starts(deliver, prefix) ||
+           !codec_subject_is_destination(a->name);
+}
+
 static void run(struct upstream *in, const struct answer *a, int64_t now)
 {
+    if (has_foreign_subjects(in, a)) {
+        fail(in, setup_error(in), "the origin's reply has a wrong deliver subject or consumer name", now);
+        return;
+    }
     uint64_t start = awaits_first_match(in) ? 0 : start_of(a);
     /* A durable consumer may have passed a redriven message. A skip does not store that message's time, so
      * the next probe would take it for another history. */

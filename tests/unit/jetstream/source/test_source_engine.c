@@ -268,8 +268,10 @@ static void test_flow_control_waits(void)
     receive(&w, "to", "flow", NULL, ""); /* no status: it is nothing */
     CU_ASSERT_STRING_EQUAL(w.sent, "");
     const char *status = "NATS/1.0 100 FlowControl Request\r\n\r\n";
-    const struct sourcing_msg l = {
-        .tag = w.tag, .reply = SLICE_LIT("flow"), .hdr = slice_str(status), .subject = SLICE_LIT("to")};
+    const struct sourcing_msg l = {.tag = w.tag,
+                                   .reply = SLICE_LIT("$JS.FC.O.c.id"),
+                                   .hdr = slice_str(status),
+                                   .subject = SLICE_LIT("to")};
     char reply[] = "$JS.ACK.O.c.1.2.2.1700000000000000000.3";
     const struct sourcing_msg m = {
         .tag = w.tag, .reply = slice_str(reply), .subject = SLICE_LIT("o.x"), .data = SLICE_LIT("2")};
@@ -278,7 +280,7 @@ static void test_flow_control_waits(void)
     CU_ASSERT_STRING_EQUAL(w.sent, ""); /* the second message has not been written yet */
     turn(&w);
     turn(&w);
-    CU_ASSERT_STRING_EQUAL(w.sent, "flow|NATS/1.0;Nats-Last-Consumer: 2;Nats-Last-Stream: 2;;|");
+    CU_ASSERT_STRING_EQUAL(w.sent, "$JS.FC.O.c.id|NATS/1.0;Nats-Last-Consumer: 2;Nats-Last-Stream: 2;;|");
     stop(&w);
 }
 
@@ -475,7 +477,7 @@ static void test_mirror_verifies_its_origin(void)
 static void request_flow(struct world *w)
 {
     const struct sourcing_msg l = {.tag = w->tag,
-                                   .reply = SLICE_LIT("flow"),
+                                   .reply = SLICE_LIT("$JS.FC.O.c.id"),
                                    .hdr = SLICE_LIT("NATS/1.0 100 FlowControl Request\r\n\r\n")};
     CU_ASSERT_TRUE(sourcing_receive(w->sourcing, &l, w->rig.now));
 }
@@ -497,7 +499,7 @@ static void test_source_begins_again_and_acknowledges_nothing_unverified(void)
     grant(&w, "c", 1);
     receive(&w, "o.x", "$JS.ACK.O.c.1.1.1.1000.1", NULL, "of an older stream");
     request_flow(&w);
-    CU_ASSERT_STRING_EQUAL(w.sent, "flow||");
+    CU_ASSERT_STRING_EQUAL(w.sent, "$JS.FC.O.c.id||");
     receive(&w, "o.x", "$JS.ACK.O.c.1.2.2.1000.0", NULL, "not what was copied");
     await_request(&w);
     CU_ASSERT(asks_for(&w, "\"deliver_policy\":\"all\""));
