@@ -105,7 +105,8 @@ interface ConsumerInfo {
     config: Config;
     cluster?: ClusterInfo;
     delivered: { consumer_seq: Int; stream_seq: Int; last_active?: string };
-    ack_floor: { stream_seq: Int };
+    created: string;
+    ack_floor: { stream_seq: Int; last_active?: string };
     num_pending: number;
     num_ack_pending: number;
     num_redelivered: number;
@@ -115,8 +116,11 @@ interface ConsumerInfo {
     midge_problems?: (Problem & { detail: string; since: string })[];
     midge_stuck?: { stream_seq: Int; deliveries: number; since: string };
     ts?: string;
-    /** The console adds the number of messages on its dead-letter subject. */
+    /** The console adds the number of its dead letters. With `lettersAtMost`, that is all on its dead-letter subject. */
     letters?: number;
+    lettersAtMost?: boolean;
+    /** The console adds when its oldest unacknowledged message was stored. */
+    oldest?: string;
     midge_warnings?: string[];
     midge_blocked_keys?: BlockedKey[];
     midge_ordering?: { blocked_keys: number; look_ahead_full: boolean };

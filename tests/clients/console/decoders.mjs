@@ -10,6 +10,7 @@ import { matcher } from '../../../server/console/page/decode/query.js';
 import { walk } from '../../../server/console/page/nats/browse.js';
 import { permits } from '../../../server/console/page/nats/rights.js';
 import { readable } from '../../../server/console/page/text/json.js';
+import { localTime, readTime } from '../../../server/console/page/text/units.js';
 import { load, runAll } from '../peer.mjs';
 
 const [msgpack, cbor, protobuf, pako] = ['@msgpack/msgpack', 'cbor', 'protobufjs', 'pako'].map((name) => load(name, 'encoders'));
@@ -118,6 +119,9 @@ await runAll({
     async gzip() {
         for (let round = 0; round < 50; round++) {
             const plain = Buffer.concat(several(1 + below(30), () => pick(randomBytes(below(900)), Buffer.from(randomText())))), level = below(10);
+            const raw = pako.deflateRaw(plain, { level });
+            assert(plain.equals(await decompress(raw, 'deflate')));
+            await assert.rejects(decompress(raw.subarray(0, raw.length >> 1), 'deflate'), /damaged or incomplete/);
             for (const [name, packed] of [['gzip', pako.gzip(plain, { level })], ['deflate', pako.deflate(plain, { level })]]) {
                 assert(plain.equals(await decompress(packed, name)));
                 await assert.rejects(decompress(packed.subarray(0, 1 + below(packed.length - 1)), name), /damaged or incomplete/);
@@ -132,7 +136,7 @@ await runAll({
     async 'a query compares decoded text'() {
         const order = { name: 'Müller', url: 'a/b', total: 20, items: [{ sku: 'A' }, { sku: 'B' }], 'a.b': true };
         const escaped = JSON.stringify(order).replace('ü', '\\u00fc').replace('/', '\\/');
-        for (const [data, type] of [[Buffer.from(escaped), 'application/json'], [pako.gzip(escaped), ''],
+        for (const [data, type] of [[Buffer.from(escaped), 'application/json'], [Buffer.from(`\ufeff${escaped}`), ''], [pako.gzip(escaped), ''],
             [pako.gzip(msgpack.encode(order)), 'application/x-msgpack'], [cbor.encode(order), 'application/cbor']]) {
             const message = { subject: 'orders.new', data, headers: [['content-type', type], ['Shop', 'North 7']] };
             for (const [expected, search, field, compare] of [
@@ -145,6 +149,14 @@ await runAll({
         assert.deepEqual(['application/protobuf', 'application/grpc+proto', 'text/plain; x=cbor'].map((type) => formatOf({ headers: [['Content-Type', type]] })),
             ['Protobuf', 'Protobuf', undefined]);
         assert.equal(readable(String.raw`\u00fc \/ \ud83d\ude00 \\u00fc \u202e \n \u0022`), String.raw`ü / 😀 \\u00fc \u202e \n \u0022`);
+    },
+
+    async 'a time is read as it is written'() {
+        const time = Date.UTC(2030, 0, 31, 8);
+        for (const text of [localTime('2030-01-31T08:00:00Z'), '2030-01-31 08:00:00 UTC', '2030-01-31 09:30:00 +01:30', '2030-01-31 03:00 -0500', '2030-01-31T08:00:00.000000000Z'])
+            assert.equal(readTime(text), time, text);
+        assert.deepEqual(['2030-01-31', '2030-01-31 08:00'].map(readTime), [0, 8].map((hour) => new Date(2030, 0, 31, hour).getTime()));
+        assert.deepEqual(['2030-01-31 08:00 CET', '2030-13-01'].map(readTime), [NaN, NaN]);
     },
 
     async 'a walk yields each match once, at a cost that depends on the matches'() {

@@ -155,6 +155,7 @@ export async function consumers(user, site) {
     await user.go('consumer', { stream: 'ORDERS', consumer: 'late' });
     await user.sees(/Oldest unacknowledged message.*Message 57 on/);
     await user.click('Consumers');
+    await user.click('Consumer');
     await user.lists('td:first-child', ['billing', 'late']);
     await user.inspect('consumers');
     await user.click('late');

@@ -180,6 +180,15 @@ async function listsSort(user, { nc }) {
     await Promise.all(Array.from({ length: 30 }, (_, i) => api(nc, `STREAM.DELETE.A${i}`)));
 }
 
+// Until `mend` is called, the page's lists of streams fail, as they do without a quorum.
+const breakStreamLists = (user) => user.tab.run(async () => {
+    const { prototype } = (await import('./nats/jetstream.js')).JetStream, { call } = prototype;
+    prototype.call = function (...request) {
+        return request[0] === 'STREAM.LIST' ? Promise.reject(new Error('JetStream is unavailable')) : call.apply(this, request);
+    };
+    window.mend = () => void (prototype.call = call);
+});
+
 async function aWorkerIsFreed(user, { peer, run, monitor, paid }) {
     const words = /is stalled at max_ack_pending.*message 2 is not acknowledged/s;
     await soon('the problem', async () => assert.match(await run('midge health 2>&1'), words));
@@ -199,6 +208,10 @@ async function aWorkerIsFreed(user, { peer, run, monitor, paid }) {
     await user.sees(words, '.problems');
     await user.sees(/\/s/, 'tbody');
     await user.inspect('overview');
+    await breakStreamLists(user);
+    await user.sees('consumer stalled', '.problems .badge'); // The server's own list names it so.
+    await user.inspect('overview-failing');
+    await user.tab.run(() => window.mend());
     await user.click('Consumers');
     await user.lists('td.state', ['stalled', 'has dead letters']);
     await user.inspect('consumers-stalled');
@@ -222,7 +235,113 @@ async function aWorkerIsFreed(user, { peer, run, monitor, paid }) {
     assert.match(await run('midge stream get DEAD --last-for dead.billing'), /given up in the console.*ORD-000004/s);
 }
 
-expectWarnings({ '*': [PLAINTEXT, PLAIN_ERASE, /set hardening\.check_targets/, /^Problem (consumer_stalled|stream_slow):/] });
+async function aHangingWorkerIsSeen(user, { nc, run, take }) {
+    await run(`midge stream add KEYS --subjects 'keys.>' && midge consumer add KEYS idle &&
+        midge consumer add KEYS ordered --wait 1h --order-by subject --dead-letter dead.keys --stop-key true`);
+    for (const key of 'ababb')
+        await nc.request(`keys.${key}`, key, { timeout: 60000 });
+    (await take('KEYS', 'ordered')).term();
+    (await take('KEYS', 'ordered')).working();
+    await run('midge consumer add KEYS newer --filter keys.c --wait 1h');
+    await nc.request('keys.c', 'c', { timeout: 60000 });
+    await take('KEYS', 'newer');
+    await user.go('consumer', { stream: 'KEYS', consumer: 'ordered' });
+    await user.sees(/Oldest unacknowledged messageMessage 2 on.*Skip this message.*stopped.*with a worker/s, 'main');
+    await user.inspect('consumer-stopped-key');
+    await user.go('consumers', { sort: '-Oldest without ack' });
+    await user.lists('td:first-child', ['ordered', 'newer', 'idle']);
+    await user.lists('td.none[data-title="Oldest without ack"]', ['–']);
+    await user.inspect('consumers-oldest');
+    await user.click('ordered');
+    await user.click('Skip', 'keys.b');
+    await user.sees('Skip message 2', 'dialog');
+    await user.commit('Skip', 'Message 2 was skipped');
+    assert.equal((await take('KEYS', 'ordered')).seq, 4);
+    await user.sees('Message 4 on');
+    await user.sees('with a workerorderedMessage 4', 'tr');
+    await user.click('Send to dead letters', 'keys.b');
+    await user.sees('Send message 4', 'dialog');
+    await user.commit('Send', 'Message 4 goes to the dead letters');
+    await soon('the dead letters', async () => assert.equal((await api(nc, 'STREAM.INFO.DEAD')).state.messages, 2));
+
+    await run('midge consumer edit KEYS newer --dead-letter nowhere');
+    await user.go('consumer', { stream: 'KEYS', consumer: 'newer' });
+    await user.click('Send to dead letters');
+    await user.click('Send');
+    await user.sees('No stream takes nowhere, so nothing was changed', 'dialog');
+    await user.press('Escape');
+    await run('midge stream rm KEYS --force && midge stream purge DEAD --force');
+}
+
+async function lettersBelongToTheirConsumer(user, { nc, run, take }) {
+    await run(`midge stream add AGED --subjects aged --max-age 1d &&
+        midge consumer add AGED one --dead-letter dead.both && midge consumer add AGED two --dead-letter dead.both`);
+    await publish(nc, 2, () => 'aged', (i) => `${i}`);
+    for (const name of ['one', 'one', 'two'])
+        (await take('AGED', name)).term(name);
+    await user.go('consumers', { sort: 'Consumer' });
+    await user.lists('td[data-title="Dead letters"]', ['2', '1']);
+    await user.click('Dead letters');
+    await user.click('Redrive 2');
+    await user.sees('stays listed until a worker acknowledges it', 'dialog');
+    await user.commit('Redrive', /Redrove 2 dead letters.*stays listed/);
+    await user.click('Redrive 2');
+    await user.click('Redrive');
+    await user.sees('may have been redriven already', 'dialog');
+    await user.inspect('redriven-again');
+    await user.press('Escape');
+
+    await run('midge consumer rm AGED one --force && midge consumer rm AGED two --force');
+    await user.click('Overview');
+    await user.sees(/Dead letters3/, '.tiles');
+    await user.click('Dead letters');
+    await user.sees('3 dead letters', '.toolbar');
+    await user.inspect('dead-letters-orphaned');
+}
+
+async function oddMessagesAreFound(user, { nc, run }) {
+    await run('midge stream add ODD --subjects "odd.>"');
+    const headers = nats.headers();
+    headers.set('Content-Encoding', 'deflate');
+    // The first member is not compressed, and has what looks like the start of another.
+    const members = Buffer.concat([pako.gzip(Uint8Array.of(0x1f, 0x8b, 8), { level: 0 }), pako.gzip('a needle'), pako.gzip('!')]);
+    for (const [subject, data, options] of [['odd.\u202egpj', members], ['odd.raw', pako.deflateRaw('a needle'), { headers }], ['odd.cut', members.subarray(0, -3)]])
+        await nc.request(subject, data, { timeout: 60000, ...options });
+    await user.go('stream', { stream: 'ODD', search: 'needle', from: '2020-01-04 21:05:00 UTC' });
+    await user.lists('.messages .subject', ['odd.\\u202egpj', 'odd.raw']);
+    await user.sees('could not decode 1 payload');
+    await user.inspect('search-odd');
+}
+
+async function theOverviewStaysTrue(user) {
+    await user.sees('No problems found');
+    await breakStreamLists(user);
+    await user.sees(/Busiest streams/, '.stale');
+    await user.lists('main .notice.good', []);
+    await user.tab.run(() => window.mend());
+    await user.sees('No problems found');
+}
+
+async function alikeProblemsShareALine(user, { run }) {
+    await run('midge consumer add ODD reader --deliver new');
+    await user.click('Overview');
+    // The replies are rewritten, because real problems take many seconds to begin.
+    await user.tab.run(async () => {
+        const { prototype } = (await import('./nats/jetstream.js')).JetStream, { list } = prototype;
+        const problem = { name: 'consumer_unread', severity: 'warning', text: 'has no reader', advice: 'Start a worker.' };
+        prototype.list = async function (...request) {
+            const items = await list.apply(this, request);
+            return request[1] === 'consumers' ? [...'abcde'].map((name) => ({ ...items[0], name, midge_problems: [problem] })) : items;
+        };
+    });
+    await user.sees(/^no reader(ODD \/ [abc] has no reader\.){3}The same holds for 2 more\.Start a worker\.Open$/m, '.problems li');
+    await user.inspect('overview-alike');
+}
+
+expectWarnings({
+    '*': [PLAINTEXT, PLAIN_ERASE, /set hardening\.check_targets/, /^Problem (consumer_stalled|stream_slow):/],
+    details: [/^Problem (key_stopped|consumer_unread|dead_letters_failing):/, /no stream listens/],
+});
 
 await runAll({
     mending: withUser(async (user) => {
@@ -234,5 +353,15 @@ await runAll({
         await shop.worker.close();
         await shop.nc.close();
         return shop.peer;
+    }),
+    details: withUser(async (user) => {
+        const peer = await startConsole(), nc = await peer.connect(), js = load('@nats-io/jetstream').jetstream(nc, { timeout: 60000 });
+        const site = { nc, run: (line) => shell(peer, line), take: async (stream, name) => (await js.consumers.get(stream, name)).next({ expires: 60000 }) };
+        await site.run('midge health --wait 60s && midge stream add DEAD --subjects "dead.>"');
+        await user.visit(peer.console);
+        for (const job of [theOverviewStaysTrue, aHangingWorkerIsSeen, lettersBelongToTheirConsumer, oddMessagesAreFound, alikeProblemsShareALine])
+            await job(user, site);
+        await nc.close();
+        return peer;
     }),
 }, 500000);

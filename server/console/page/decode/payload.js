@@ -1,12 +1,15 @@
 // Turns a payload into text: it decompresses it, and decodes the format that its headers or the user name.
 import { concat, decode } from '../text/bytes.js';
 import { fromCbor } from './cbor.js';
-import { checkSize, DecodeError } from './input.js';
+import { BoundError, checkSize, DecodeError } from './input.js';
 import { fromMessagePack } from './msgpack.js';
 import { fromProtobuf } from './protobuf.js';
 
 /** The browser expands a whole piece at once, by a factor of up to about 1,000. */
 const PIECE = 8 << 10;
+/** How often the expansion of a payload's gzip members may be tried, and how often it may fail. */
+const MEMBERS_MAX = 4096;
+const MISSES_MAX = 8;
 
 /** @type {Map<string, { type: RegExp, toJson(bytes: Bytes): string }>} `type` matches its Content-Type */
 export const FORMATS = new Map([
@@ -34,8 +37,8 @@ export function compressionOf(payload) {
     return data.length > 0 && named === 'deflate' ? named : undefined;
 }
 
-/** @type {(data: Bytes, compression: 'gzip' | 'deflate') => Promise<Bytes>} rejects with a DecodeError */
-export async function decompress(data, compression) {
+/** @type {(data: Bytes, compression: CompressionFormat) => Promise<Bytes>} rejects with a DecodeError */
+async function expand(data, compression) {
     const { readable, writable } = new DecompressionStream(compression);
     const reader = readable.getReader(),
         writer = writable.getWriter(),
@@ -55,6 +58,36 @@ export async function decompress(data, compression) {
     }
     return concat(parts);
 }
+
+/**
+ * Browsers expand only one gzip member, and do not say where it ends. So each place that looks like the start of the
+ * next one is tried as its end.
+ * @type {(data: Bytes) => Promise<Bytes>}
+ */
+async function expandMembers(data) {
+    const parts = [];
+    for (let start = 0, end = 1, size = 0, misses = 0; start < data.length; end++) {
+        if (end < data.length && !(data[end] === 0x1f && data[end + 1] === 0x8b && data[end + 2] === 8)) continue;
+        if (parts.length === MEMBERS_MAX) throw new BoundError(`It has more than ${MEMBERS_MAX} members.`);
+        try {
+            const part = await expand(data.subarray(start, end), 'gzip');
+            checkSize((size += part.length));
+            parts.push(part);
+            start = end;
+        } catch (error) {
+            if (error instanceof BoundError || end === data.length || ++misses > MISSES_MAX) throw error;
+        }
+    }
+    return concat(parts);
+}
+
+/** @type {(data: Bytes, compression: 'gzip' | 'deflate') => Promise<Bytes>} rejects with a DecodeError */
+export const decompress = (data, compression) =>
+    expand(data, compression).catch((error) => {
+        if (error instanceof BoundError) throw error;
+        // Many senders of "deflate" omit zlib's header.
+        return compression === 'gzip' ? expandMembers(data) : expand(data, 'deflate-raw');
+    });
 
 /** @typedef {{ text: string, error?: DecodeError }} Decoded After an error, the text is that of the bytes. */
 

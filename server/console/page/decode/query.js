@@ -30,7 +30,8 @@ function valuesAt(json, path) {
     /** @type {[unknown, string][]} */
     const open = [];
     try {
-        if (/^\s*[[{]/.test(json)) open.push([parse(json), path]);
+        // trimStart also removes a byte order mark.
+        if (/^\s*[[{]/.test(json)) open.push([parse(json.trimStart()), path]);
     } catch {
         return []; // It is no JSON, so it has no fields.
     }
@@ -52,10 +53,11 @@ function valuesAt(json, path) {
 export const isSearch = ({ search, field }) => Boolean(search || field);
 
 /**
- * Returns the test of a message for the parameters `search`, `field`, `compare` and `format`.
- * @type {(params: Params) => (message: Message) => boolean | Promise<boolean>}
+ * Returns the test of a message for the parameters `search`, `field`, `compare` and `format`. The test calls
+ * `undecoded` for each payload that it cannot decode.
+ * @type {(params: Params, undecoded?: () => void) => (message: Message) => boolean | Promise<boolean>}
  */
-export function matcher({ search = '', field = '', compare, format }) {
+export function matcher({ search = '', field = '', compare, format }, undecoded) {
     const wanted = search.toLowerCase(),
         name = field.toLowerCase();
     const path = name.replace(/\[(\d+)\]/g, '.$1').replace(/^\$?\./, '');
@@ -68,9 +70,11 @@ export function matcher({ search = '', field = '', compare, format }) {
         field
             ? headers.some(([key, value]) => key.toLowerCase() === name && fits(value))
             : has(subject) || headers.some(([key, value]) => has(`${key}: ${value}`));
-    /** @type {(decoded: { text: string }) => boolean} */
-    const inPayload = ({ text }) =>
-        field ? valuesAt(text, path).some(fits) : has(text) || (text.includes('\\') && has(unescaped(text)));
+    /** @type {(decoded: import('./payload.js').Decoded) => boolean} */
+    const inPayload = ({ text, error }) => {
+        if (error !== undefined) undecoded?.();
+        return field ? valuesAt(text, path).some(fits) : has(text) || (text.includes('\\') && has(unescaped(text)));
+    };
     return (message) => {
         if ((!search && !field) || inEnvelope(message)) return true;
         const decoded = decodePayload(message, format || undefined);

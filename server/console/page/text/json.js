@@ -70,7 +70,7 @@ const INDENT_MAX = 32;
  */
 export function layOut(text, most) {
     try {
-        if (typeof JSON.parse(text) !== 'object') return undefined;
+        if (typeof JSON.parse(text.trimStart()) !== 'object') return undefined;
     } catch {
         return undefined;
     }

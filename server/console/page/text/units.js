@@ -86,6 +86,16 @@ export function readInteger(text) {
 }
 
 /**
+ * Returns the milliseconds of a date, or of a time as `localTime` or RFC 3339 writes it, or NaN. Without a zone it is local.
+ * @param {string} text
+ */
+export function readTime(text) {
+    const [, day, time = '00:00', zone = ''] =
+        /^(\d{4}-\d\d-\d\d)(?:(?:T|\s+)([\d:.]+))?\s*(UTC|Z|[+-]\d\d:?\d\d)?$/.exec(text.toUpperCase()) ?? [];
+    return day === undefined ? NaN : Date.parse(`${day}T${time}${zone === 'UTC' ? 'Z' : zone}`);
+}
+
+/**
  * Returns a time such as "3 min ago", or undefined for the API's zero time.
  * @param {string | undefined} time
  */

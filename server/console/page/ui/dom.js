@@ -10,10 +10,10 @@ const standsFor = new WeakMap();
 /**
  * Returns a placeholder for a kept element that is on the page. Appending the element itself to a new tree would take it
  * off the page, which ends its scroll position, selection and focus. `show` resolves the placeholder.
- * @param {Node | string} child
+ * @param {Node} child
  */
 function placed(child) {
-    if (typeof child === 'string' || !kept.has(child) || !child.isConnected) return child;
+    if (!kept.has(child) || !child.isConnected) return child;
     const placeholder = document.createComment('');
     standsFor.set(placeholder, child);
     return placeholder;
@@ -22,6 +22,16 @@ function placed(child) {
 /** @type {(child: Child) => (Node | string)[]} */
 const flatten = (child) =>
     Array.isArray(child) ? child.flatMap(flatten) : child === undefined || child === false ? [] : [child];
+
+/**
+ * Shows the controls that reorder text, such as U+202E, as escapes. Editors and blocks such as a command keep
+ * their text, because the user saves or copies it.
+ * @type {(parent: Element, text: string) => string}
+ */
+const inOrder = (parent, text) =>
+    parent.localName === 'textarea' || parent.localName === 'pre'
+        ? text
+        : text.replace(/[\u202a-\u202e\u2066-\u2069]/g, (c) => `\\u${c.charCodeAt(0).toString(16)}`);
 
 /**
  * @template {Element} E
@@ -36,7 +46,9 @@ function fill(element, attributes, children) {
         if (typeof value === 'function') Object.assign(element, { [name]: value });
         else if (value !== undefined && value !== false) element.setAttribute(name, value === true ? '' : `${value}`);
     }
-    flatten(children).forEach((child) => element.append(placed(child)));
+    flatten(children).forEach((child) =>
+        element.append(typeof child === 'string' ? inOrder(element, child) : placed(child)),
+    );
     return element;
 }
 
@@ -142,7 +154,7 @@ function patch(old, fresh) {
  */
 export function show(box, ...children) {
     const nodes = flatten(children).map((child) =>
-        typeof child === 'string' ? document.createTextNode(child) : (standsFor.get(child) ?? child),
+        typeof child === 'string' ? document.createTextNode(inOrder(box, child)) : (standsFor.get(child) ?? child),
     );
     const partners = pair(box, nodes);
     const wanted = nodes.map((fresh, i) => {

@@ -1,4 +1,5 @@
 // One consumer: its lag, the message that it is waiting for, and its blocked keys.
+import { awaitedMessage, firstMatchFrom } from '../nats/awaited.js';
 import { token } from '../nats/jetstream.js';
 import { exact, localTime, plural } from '../text/units.js';
 import { address, link } from '../ui/address.js';
@@ -22,25 +23,23 @@ import {
     when,
 } from '../ui/widgets.js';
 import {
-    ackSubject,
     CONSUMER_SETTINGS,
     deleteConsumer,
     editConsumer,
+    maySettle,
     pauseConsumer,
     resetConsumer,
     resumeConsumer,
     settle,
 } from './consumer_changes.js';
-import { countDeadLetters, deadLetterSubject, filtersOf, problemsOf, stateOf } from './consumers.js';
+import { countDeadLetters, deadLetterSubject, lettersText, problemsOf, stateOf } from './consumers.js';
 import { blockedKeys } from './dead_letter_changes.js';
 import { configCard } from './stream.js';
-
-const FILTERS_MAX = 32;
 
 /** @type {(context: Context, c: ConsumerInfo, message: StoredMessage) => Child} offers to free the worker of a message */
 function remedies(context, c, message) {
     const { midge_stuck: stuck } = c,
-        mayAck = context.js.isLocal && context.nc.may(ackSubject(c, message.seq));
+        mayAck = maySettle(context, c, message.seq);
     const hasLetters = deadLetterSubject(c) !== undefined;
     return h(
         'div',
@@ -73,7 +72,7 @@ function remedies(context, c, message) {
 }
 
 /**
- * Shows the stuck message that the server names, or else the first after the ack floor, or the next to be delivered if
+ * Shows the message whose ack the consumer waits for, or the next to be delivered if
  * all delivered ones are acknowledged. A job that a work queue still has although no delivery is open has been given up.
  * @type {(context: Context, stream: string, consumer: string) => Child}
  */
@@ -82,24 +81,13 @@ function oldestMessage(context, stream, consumer) {
     const body = drawnOnce(messageBody);
     const load = async () => {
         const [c, info] = await Promise.all([js.consumerInfo(stream, consumer), js.streamInfo(stream)]);
-        const filters = (filtersOf(c).length > 0 ? filtersOf(c) : ['>']).slice(0, FILTERS_MAX);
-        const firstFrom = async (/** @type {bigint} */ seq) =>
-            (await Promise.all(filters.map((filter) => js.message(info, { seq, next_by_subj: filter }))))
-                .filter((m) => m !== undefined)
-                .sort((a, b) => Number(a.seq - b.seq))
-                .at(0);
+        const firstFrom = (/** @type {bigint} */ seq) => firstMatchFrom(js, info, c, seq);
         const floor = BigInt(c.ack_floor.stream_seq),
             delivered = BigInt(c.delivered.stream_seq);
         if (c.num_ack_pending > 0) {
-            const message = await (c.midge_stuck
-                ? js.message(info, { seq: BigInt(c.midge_stuck.stream_seq) })
-                : firstFrom(floor + 1n));
-            // A held message keeps the floor down too, and only a redrive or a release ends that.
-            return {
-                title: 'Oldest unacknowledged message',
-                message,
-                awaits: c.midge_stuck || !c.midge_dead_letter?.held ? c : undefined,
-            };
+            const { message, isHeld } = await awaitedMessage(js, info, c);
+            // Only a redrive or a release frees a held message.
+            return { title: 'Oldest unacknowledged message', message, awaits: isHeld ? undefined : c };
         }
         const mayHaveGivenUp = c.config.max_deliver > 0 && deadLetterSubject(c) === undefined;
         const left = !mayHaveGivenUp
@@ -188,11 +176,7 @@ export function consumerView(context) {
                 ['Redelivered', exact(c.num_redelivered), c.num_redelivered > 0 && 'warning'],
                 ['Waiting pulls', c.config.deliver_subject ? undefined : exact(c.num_waiting)],
                 ['Acknowledged up to', `${c.ack_floor.stream_seq}`],
-                [
-                    'Dead letters',
-                    c.letters === undefined ? undefined : exact(c.letters),
-                    Boolean(c.letters) && 'warning',
-                ],
+                ['Dead letters', lettersText(c, exact), Boolean(c.letters) && 'warning'],
                 ['Last delivery', when(c.delivered.last_active) ?? '–'],
             ]),
             oldest,

@@ -10,6 +10,9 @@ import { h } from '../ui/dom.js';
 import { choice, differences, KINDS, settingsEditor } from '../ui/settings.js';
 import { deadLetterSubject } from './consumers.js';
 
+/** The start of a warning in a consumer's info (runtime/jetstream/consumer/warnings.c). */
+const NO_STREAM = /^no stream listens/;
+
 /** @type {import('../ui/settings.js').Setting[]} */
 export const CONSUMER_SETTINGS = [
     { label: 'Subject filter', key: 'filter_subject', option: 'filter', kind: KINDS.text, example: 'all subjects' },
@@ -178,7 +181,10 @@ export async function editConsumer({ js }, info) {
 }
 
 /** @type {(consumer: ConsumerInfo, seq: bigint) => string} A count of 0 deliveries means the present delivery. */
-export const ackSubject = ({ stream_name: stream, name }, seq) => `$JS.ACK.${stream}.${name}.0.${seq}.0.0.0`;
+const ackSubject = ({ stream_name: stream, name }, seq) => `$JS.ACK.${stream}.${name}.0.${seq}.0.0.0`;
+
+/** @type {(context: Context, consumer: ConsumerInfo, seq: bigint) => boolean} */
+export const maySettle = ({ nc, js }, c, seq) => js.isLocal && nc.may(ackSubject(c, seq));
 
 /**
  * Replies to a delivery in the worker's place: an ack skips the message, and a termination makes it a dead letter.
@@ -210,10 +216,22 @@ export function settle({ nc, js }, c, { seq, time, subject }, terminates) {
                     js.streamInfo(c.stream_name),
                     js.consumerInfo(c.stream_name, c.name),
                 ]);
-                if (now.ack_floor.stream_seq >= seq || (await js.message(info, { seq }))?.time !== time)
+                // An older message can keep the floor down, so a blocked key also has to be at its worker still.
+                const blocks = (/** @type {ConsumerInfo} */ { midge_blocked_keys: keys }) =>
+                    keys?.some((key) => key.state === 'delivered' && BigInt(key.stream_seq) === seq);
+                if (
+                    now.ack_floor.stream_seq >= seq ||
+                    (blocks(c) && !blocks(now)) ||
+                    (await js.message(info, { seq }))?.time !== time
+                )
                     throw new Error('The consumer no longer waits for this message, so nothing was changed.');
                 if (terminates && deadLetterSubject(now) === undefined)
                     throw new Error('The consumer has no dead-letter subject any more.');
+                // The server's warning also considers mappings and imports, which the page cannot see.
+                if (terminates && now.midge_warnings?.some((text) => NO_STREAM.test(text)))
+                    throw new Error(
+                        `No stream takes ${deadLetterSubject(now)}, so nothing was changed. Create a stream for that subject first.`,
+                    );
                 await nc.request(to, encode(body));
                 return terminates ? `Message ${seq} goes to the dead letters` : `Message ${seq} was skipped`;
             },

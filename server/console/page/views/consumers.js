@@ -1,5 +1,7 @@
 // The list of consumers.
+import { filtersOf, oldestTimes } from '../nats/awaited.js';
 import { mapSome } from '../nats/jetstream.js';
+import { lettersByOrigin, letterStreams } from '../nats/letters.js';
 import { consumerSurvey } from '../nats/survey.js';
 import { count, exact, plural } from '../text/units.js';
 import { address, link } from '../ui/address.js';
@@ -70,36 +72,55 @@ export const deadLetterFilter = (c) => (deadLetterSubject(c) ?? '').replace(/\{\
 /** @type {(c: ConsumerInfo) => string | undefined} */
 export const deadLetterSubject = (c) => c.config.metadata?.['midge.dead_letter'];
 
+/** @type {(numbers: Iterable<number>) => number} */
+const sum = (numbers) => [...numbers].reduce((all, n) => all + n, 0);
+
 /**
- * Counts the messages on the consumers' dead-letter subjects, and returns the consumers with their `letters`. The counts
- * are left out if they are not cheap or not allowed.
- * @type {(context: Context, consumers: ConsumerInfo[]) => Promise<{ consumers: ConsumerInfo[], total?: number }>}
+ * Returns the consumers with their `letters`, and the total. With `infos`, the total also has the letters in those streams
+ * whose consumer is gone. The counts are left out if they are not cheap or not allowed.
+ * @type {(context: Context, consumers: ConsumerInfo[], infos?: StreamInfo[]) => Promise<{ consumers: ConsumerInfo[], total?: number }>}
  */
-export async function countDeadLetters({ js }, consumers) {
-    const filters = [...new Set(consumers.filter(deadLetterSubject).map(deadLetterFilter))];
-    /** @type {(filter: string) => Promise<[subject: string, messages: number][]>} */
-    const subjectsOf = async (filter) => {
-        const lists = await mapSome(await js.streamNames(filter), async (stream) => {
-            const { num_subjects: subjects = 0 } = (await js.streamInfo(stream)).state;
-            if (subjects > SUBJECTS_MAX) throw new RangeError(`${stream} has too many subjects to count them.`);
-            return Object.entries((await js.streamInfo(stream, { subjects_filter: filter })).state.subjects ?? {});
+export async function countDeadLetters({ js }, consumers, infos = []) {
+    const users = Map.groupBy(consumers.filter(deadLetterSubject), deadLetterFilter),
+        filters = [...users.keys()];
+    /** @param {string} filter */
+    const partsOf = async (filter) =>
+        mapSome(await js.streamNames(filter), async (stream) => {
+            const { num_subjects: all = 0 } = (await js.streamInfo(stream)).state;
+            if (all > SUBJECTS_MAX) throw new RangeError(`${stream} has too many subjects to count them.`);
+            const info = await js.streamInfo(stream, { subjects_filter: filter });
+            const subjects = info.state.subjects ?? {},
+                messages = sum(Object.values(subjects));
+            return { stream, subjects, messages, origins: await lettersByOrigin(js, info, filter, messages) };
         });
-        return lists.flat();
-    };
-    const isCheap = filters.length > 0 && filters.length <= FILTERS_MAX && js.may('STREAM.NAMES');
-    const counts = isCheap && (await mapSome(filters, subjectsOf).catch(() => undefined));
+    const isCheap = filters.length <= FILTERS_MAX && js.may('STREAM.NAMES');
+    const counts = isCheap && (await mapSome(filters, partsOf).catch(() => undefined));
     if (!counts) return { consumers };
-    /** @type {(list?: Iterable<[string, number]>) => number | undefined} */
-    const sum = (list) => list && [...list].reduce((all, [, n]) => all + n, 0);
+
+    /** @param {ConsumerInfo} c Consumers can share a subject, so only the letters' headers say whose they are. */
+    const withLetters = (c) => {
+        const parts = counts[filters.indexOf(deadLetterFilter(c))];
+        if (parts === undefined) return c;
+        const lettersAtMost = parts.some(({ origins }) => origins === undefined);
+        if (lettersAtMost && users.get(deadLetterFilter(c))?.length !== 1) return c;
+        const letters = sum(parts.map(({ origins, messages }) => (origins ? (origins.get(idOf(c)) ?? 0) : messages)));
+        return { ...c, letters, lettersAtMost };
+    };
+    const whole = await letterStreams(js, infos);
+    const inWhole = await mapSome(whole, async (info) =>
+        sum((await lettersByOrigin(js, info, '>', info.state.messages))?.values() ?? [info.state.messages]),
+    );
+    const others = counts.flat().filter(({ stream }) => !whole.some(({ config }) => config.name === stream));
+    const bySubject = new Map(others.flatMap(({ subjects }) => Object.entries(subjects))); // Filters can overlap.
     return {
-        consumers: consumers.map((c) => ({ ...c, letters: sum(counts[filters.indexOf(deadLetterFilter(c))]) })),
-        total: sum(new Map(counts.flat())), // Filters can overlap.
+        consumers: consumers.map(withLetters),
+        total: filters.length + whole.length > 0 ? sum(inWhole) + sum(bySubject.values()) : undefined,
     };
 }
 
-/** @type {(c: ConsumerInfo) => string[]} */
-export const filtersOf = ({ config }) =>
-    config.filter_subjects ?? (config.filter_subject ? [config.filter_subject] : []);
+/** @type {(c: ConsumerInfo, format: (n: number) => string) => string | undefined} */
+export const lettersText = ({ letters, lettersAtMost }, format) =>
+    letters === undefined ? undefined : `${lettersAtMost ? 'up to ' : ''}${format(letters)}`;
 
 /** @type {(c: ConsumerInfo) => HTMLElement} */
 export const consumerLink = (c) => name(link(c.name, 'consumer', { stream: c.stream_name, consumer: c.name }), c.name);
@@ -117,12 +138,14 @@ export const consumerTable = (params, consumers, skip, order) =>
             ],
             ['Pending', (c) => count(c.num_pending), 'n', (c) => c.num_pending],
             ['Without ack', (c) => count(c.num_ack_pending), 'n', (c) => c.num_ack_pending],
+            // The key is the negated time, so that descending order begins with the longest wait.
+            ['Oldest without ack', (c) => when(c.oldest), 'n', (c) => (c.oldest ? -Date.parse(c.oldest) : undefined)],
             ['Redelivered', (c) => count(c.num_redelivered), 'n', (c) => c.num_redelivered],
             [
                 'Dead letters',
                 (c) =>
                     deadLetterSubject(c) &&
-                    link(c.letters === undefined ? 'Show' : count(c.letters), 'dead-letters', {
+                    link(lettersText(c, count) ?? 'Show', 'dead-letters', {
                         stream: c.stream_name,
                         consumer: c.name,
                     }),
@@ -148,13 +171,18 @@ export const surveyGaps = ({ streams, total, done, denied }) => [
         ),
 ];
 
+/** @type {(c: ConsumerInfo) => number} in minutes, so that the rows of busy, healthy consumers do not change places */
+const longWait = (c) => (c.oldest ? Math.max(0, Math.floor((Date.now() - Date.parse(c.oldest)) / 60000)) : 0);
+
 /** @type {View} */
 export function consumersView(context) {
     const { params } = context,
-        survey = consumerSurvey(context);
+        survey = consumerSurvey(context),
+        withOldest = oldestTimes(context.js);
     const load = async () => {
         const found = await survey();
-        return { ...found, consumers: (await countDeadLetters(context, found.consumers)).consumers };
+        const { consumers } = await countDeadLetters(context, found.consumers);
+        return { ...found, consumers: await withOldest(consumers, found.infos) };
     };
     return [
         heading([], 'Consumers', undefined, searchField(params, 'Search', refresh)),
@@ -164,6 +192,7 @@ export function consumersView(context) {
                 load,
                 (found) => {
                     const rows = found.consumers.filter((c) => contains(`${c.stream_name} ${c.name}`, params.search));
+                    rows.sort((a, b) => longWait(b) - longWait(a)); // The table's own sort keeps this order among equals.
                     const none = params.search
                         ? empty('Nothing matches', `No consumer or stream has "${params.search}" in its name.`)
                         : empty(

@@ -8,12 +8,16 @@ import { link } from '../ui/address.js';
 import { confirm } from '../ui/dialog.js';
 import { h } from '../ui/dom.js';
 import { table } from '../ui/table.js';
-import { actions, badge, button, facts, name, notice } from '../ui/widgets.js';
-import { consumerLink, idOf } from './consumers.js';
+import { actions, badge, button, facts, name, notice, toast } from '../ui/widgets.js';
+import { maySettle, settle } from './consumer_changes.js';
+import { consumerLink, deadLetterSubject, idOf } from './consumers.js';
 
 const REDRIVE_TIMEOUT_MS = 15000;
 const COMMANDS_MAX = 20;
 const REASONS_MAX = 5;
+/** The API does not say which dead letters are waiting for that ack, so the list cannot mark them. */
+const STAYS =
+    'If its stream has a limit such as a maximum age, a redriven message stays listed until a worker acknowledges it.';
 
 /**
  * @typedef {object} DeadLetter
@@ -102,9 +106,10 @@ async function redrive({ js }, endpoint, request, tally) {
 function report({ redriven, skipped, left, reason }) {
     if (left > 0)
         throw new Error(`${plural(left, 'dead letter')} cannot be redriven: ${reason}. Redriven: ${redriven}.`);
-    if (redriven + skipped === 0) throw new Error('There was nothing to redrive.');
+    if (redriven + skipped === 0)
+        throw new Error(`There was nothing to redrive. What is still listed may have been redriven already. ${STAYS}`);
     const late = skipped > 0 ? `, and deleted ${exact(skipped)} that a worker had finished after all` : '';
-    return `Redrove ${plural(redriven, 'dead letter')}${late}`;
+    return `Redrove ${plural(redriven, 'dead letter')}${late}${redriven > 0 ? `. ${STAYS}` : ''}`;
 }
 
 /** @type {(letter: DeadLetter) => string} */
@@ -187,10 +192,10 @@ export function redriveSome(context, letters) {
                       ' delivers the message on ',
                       h('code', 'plain', subject),
                       ' again. No other consumer gets it. ',
-                      `The dead letter leaves ${storedIn}, at the latest when a worker has acknowledged it.`,
+                      STAYS,
                   )
                 : [
-                      h('p', '', 'Their consumers deliver these messages again. All other dead letters stay.'),
+                      h('p', '', 'Their consumers deliver these messages again. All other dead letters stay. ', STAYS),
                       byReason(letters),
                   ],
         command: commandLines(runs, ({ endpoint, request }) =>
@@ -224,7 +229,8 @@ export function redriveAll(context, { stream_name: stream, name: consumer }, key
             'The consumer ',
             h('b', '', consumer),
             ` delivers all ${key === undefined ? 'its dead letters' : 'dead letters of this key'} again, `,
-            'also those that a search hides. No other consumer gets them.',
+            'also those that a search hides. No other consumer gets them. ',
+            STAYS,
         ),
         command: context.js.command('consumer redrive', [stream, consumer], { key }),
         run: () => redrive(context, `CONSUMER.REDRIVE.${stream}.${consumer}`, { key }, newTally()).then(report),
@@ -296,6 +302,26 @@ export const mayRelease = ({ js }, c) => js.may(`CONSUMER.RELEASE.${c.stream_nam
 
 const KEY_STATES = { stopped: 'stopped', dead_letter: 'becoming a dead letter', delivered: 'with a worker' };
 
+/** @type {(context: Context, consumer: ConsumerInfo, seq: bigint) => Child} frees a key of the message that a worker has */
+function settleButtons(context, c, seq) {
+    const { js } = context;
+    const open = (/** @type {boolean} */ terminates) =>
+        js
+            .streamInfo(c.stream_name)
+            .then((info) => js.message(info, { seq }))
+            .then(
+                (m) => (m ? settle(context, c, m, terminates) : toast(`Message ${seq} is gone.`, 'warning')),
+                (error) => toast(error.message, 'warning'),
+            );
+    return (
+        maySettle(context, c, seq) &&
+        actions(
+            button('Skip', () => open(false)),
+            deadLetterSubject(c) !== undefined && button('Send to dead letters', () => open(true)),
+        )
+    );
+}
+
 /**
  * Lists the keys that hold up other messages. A consumer's info names its ten oldest.
  * @type {(context: Context, consumers: ConsumerInfo[]) => Child}
@@ -327,14 +353,16 @@ export const blockedKeys = (context, consumers) =>
             [
                 '',
                 (k) =>
-                    k.state === 'stopped' &&
-                    k.key !== undefined &&
-                    actions(
-                        mayRedrive(context, { stream: k.consumer.stream_name, consumer: k.consumer.name }) &&
-                            button('Redrive key', () => redriveAll(context, k.consumer, k.key)),
-                        mayRelease(context, k.consumer) &&
-                            button('Release', () => release(context, k.consumer, k.key), 'danger'),
-                    ),
+                    k.state === 'delivered'
+                        ? settleButtons(context, k.consumer, BigInt(k.stream_seq))
+                        : k.state === 'stopped' &&
+                          k.key !== undefined &&
+                          actions(
+                              mayRedrive(context, { stream: k.consumer.stream_name, consumer: k.consumer.name }) &&
+                                  button('Redrive key', () => redriveAll(context, k.consumer, k.key)),
+                              mayRelease(context, k.consumer) &&
+                                  button('Release', () => release(context, k.consumer, k.key), 'danger'),
+                          ),
                 'do',
             ],
         ],

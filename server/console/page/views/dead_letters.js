@@ -1,5 +1,6 @@
 // The dead letters of the account, or of the consumer that the address names.
 import { mapSome } from '../nats/jetstream.js';
+import { letterStreams } from '../nats/letters.js';
 import { consumerSurvey } from '../nats/survey.js';
 import { exact } from '../text/units.js';
 import { address, link } from '../ui/address.js';
@@ -65,6 +66,9 @@ export function deadLettersView(context) {
         const targets = new Map(
             await mapSome(filters, async (filter) => /** @type {const} */ ([filter, await js.streamNames(filter)])),
         );
+        // These are listed whole, because they can have letters of consumers that are gone.
+        const whole = (await letterStreams(js, found.infos)).map(({ config }) => config.name);
+        if (whole.length > 0) targets.set('>', [...new Set([...(targets.get('>') ?? []), ...whole])]);
         return { found, total: all.length, consumers: (await countDeadLetters(context, consumers)).consumers, targets };
     };
 
@@ -99,7 +103,7 @@ export function deadLettersView(context) {
                     ...c,
                     midge_blocked_keys: c.midge_blocked_keys?.filter((key) => key.state === 'stopped') ?? [],
                 }));
-                if (total === 0)
+                if (total === 0 && targets.size === 0)
                     return [
                         surveyGaps(found),
                         found.done &&
@@ -135,45 +139,46 @@ export function deadLettersView(context) {
                                 blockedKeys(context, stopped),
                             ),
                     ),
-                    card(
-                        head('Consumers with a dead-letter subject'),
-                        table(
-                            [
-                                ['Consumer', consumerLink],
-                                ['State', (c) => badge(...stateOf(c)), 'state', calmOf],
-                                ['Stream', (c) => name(link(c.stream_name, 'stream', { stream: c.stream_name }))],
+                    total > 0 &&
+                        card(
+                            head('Consumers with a dead-letter subject'),
+                            table(
                                 [
-                                    'Dead-letter subject',
-                                    (c) => [
-                                        name(h('code', 'plain', deadLetterSubject(c))),
-                                        targets.get(deadLetterFilter(c))?.length === 0 &&
-                                            badge('no stream in this account', 'warning'),
+                                    ['Consumer', consumerLink],
+                                    ['State', (c) => badge(...stateOf(c)), 'state', calmOf],
+                                    ['Stream', (c) => name(link(c.stream_name, 'stream', { stream: c.stream_name }))],
+                                    [
+                                        'Dead-letter subject',
+                                        (c) => [
+                                            name(h('code', 'plain', deadLetterSubject(c))),
+                                            targets.get(deadLetterFilter(c))?.length === 0 &&
+                                                badge('no stream in this account', 'warning'),
+                                        ],
+                                    ],
+                                    [
+                                        'Originals held',
+                                        (c) => exact(c.midge_dead_letter?.held ?? 0),
+                                        'n',
+                                        (c) => c.midge_dead_letter?.held,
+                                    ],
+                                    [
+                                        '',
+                                        (c) =>
+                                            actions(
+                                                mayRedrive(context, { stream: c.stream_name, consumer: c.name }) &&
+                                                    button('Redrive all', () => redriveAll(context, c)),
+                                                Boolean(c.midge_dead_letter?.held) &&
+                                                    mayRelease(context, c) &&
+                                                    button('Release all', () => release(context, c), 'danger'),
+                                            ),
+                                        'do',
                                     ],
                                 ],
-                                [
-                                    'Originals held',
-                                    (c) => exact(c.midge_dead_letter?.held ?? 0),
-                                    'n',
-                                    (c) => c.midge_dead_letter?.held,
-                                ],
-                                [
-                                    '',
-                                    (c) =>
-                                        actions(
-                                            mayRedrive(context, { stream: c.stream_name, consumer: c.name }) &&
-                                                button('Redrive all', () => redriveAll(context, c)),
-                                            Boolean(c.midge_dead_letter?.held) &&
-                                                mayRelease(context, c) &&
-                                                button('Release all', () => release(context, c), 'danger'),
-                                        ),
-                                    'do',
-                                ],
-                            ],
-                            consumers,
-                            { params, id: idOf },
+                                consumers,
+                                { params, id: idOf },
+                            ),
+                            pager(offset, total),
                         ),
-                        pager(offset, total),
-                    ),
                 ];
             },
             { partial: ({ found }) => !found.done },

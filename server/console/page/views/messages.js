@@ -4,14 +4,26 @@ import { COMPARISONS, isSearch, matcher } from '../decode/query.js';
 import { page, Search, walk } from '../nats/browse.js';
 import { token } from '../nats/jetstream.js';
 import { checkSubject } from '../nats/protocol.js';
-import { exact, localTime, plural, readDuration } from '../text/units.js';
+import { exact, localTime, plural, readDuration, readTime } from '../text/units.js';
 import { address, changed, link } from '../ui/address.js';
 import { confirm } from '../ui/dialog.js';
 import { h } from '../ui/dom.js';
 import { drawnOnce, messageBody, messageLine, MessageList } from '../ui/message.js';
 import { panel, whenChanged } from '../ui/panel.js';
 import { isRunning, searchLoader, searchProgress } from '../ui/search.js';
-import { actions, badge, button, card, empty, facts, filterForm, heading, linkButton, PAGE } from '../ui/widgets.js';
+import {
+    actions,
+    badge,
+    button,
+    card,
+    empty,
+    facts,
+    filterForm,
+    heading,
+    linkButton,
+    notice,
+    PAGE,
+} from '../ui/widgets.js';
 import { deadLetterOf, failure, mayRedrive, redriveSome } from './dead_letter_changes.js';
 
 const FOLLOWED_MAX = 200;
@@ -30,7 +42,7 @@ async function resolveStart({ js }, info, text) {
     const seq = sequenceOf(text);
     if (seq !== undefined) return seq;
     const time = /^\d{4}-\d\d-\d\d/.test(text)
-        ? Date.parse(text.length === 10 ? `${text}T00:00` : text.replace(' ', 'T'))
+        ? readTime(text)
         : /^[\d.]+\s*[a-z]/.test(text)
           ? Date.now() - Number(readDuration(text)) / 1e6
           : NaN;
@@ -147,11 +159,13 @@ function pages(context, stream, list, filter) {
                 ? await resolveStart(context, info, params.from)
                 : (sequenceOf(params.to) ?? BigInt(info.state.last_seq));
             const range = params.from ? { filter, low: start } : { filter, high: start, newestFirst: true };
+            const undecoded = { count: 0 };
             return {
                 start,
+                undecoded,
                 search: new Search(walk(js, info, range), {
                     size: searches ? MATCHES_MAX : PAGE,
-                    accept: matcher(params),
+                    accept: matcher(params, () => undecoded.count++),
                 }),
             };
         },
@@ -160,7 +174,7 @@ function pages(context, stream, list, filter) {
     return panel(
         context,
         load,
-        ({ search, start, info: { state }, latest }) => {
+        ({ search, start, undecoded, info: { state }, latest }) => {
             const { found, resume } = search,
                 onward = resume !== undefined && `${resume}`;
             const newer = params.from ? onward : start < latest.state.last_seq && `${start + 1n}`;
@@ -178,6 +192,11 @@ function pages(context, stream, list, filter) {
             const scope = params.from || params.to ? ' in this direction' : '';
             return [
                 searchProgress(context, search, tally),
+                undecoded.count > 0 &&
+                    notice(
+                        'note',
+                        `The search could not decode ${plural(undecoded.count, 'payload')}, and may have missed matches there.`,
+                    ),
                 found.length > 0
                     ? list.draw(found)
                     : search.state === 'ended' && empty('Nothing matches', `There is no such message${scope}.`),

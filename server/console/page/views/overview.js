@@ -9,7 +9,7 @@ import { count, exact, plural, size } from '../text/units.js';
 import { address, link } from '../ui/address.js';
 import { rateMeters } from '../ui/chart.js';
 import { h } from '../ui/dom.js';
-import { panel } from '../ui/panel.js';
+import { explain, panel } from '../ui/panel.js';
 import { table } from '../ui/table.js';
 import { badge, button, card, empty, head, heading, linkButton, name, notice, prose, tiles } from '../ui/widgets.js';
 import { countDeadLetters, problemsOf, surveyGaps } from './consumers.js';
@@ -18,11 +18,15 @@ import { rateText } from './streams.js';
 
 const ROWS = 8;
 const PROBLEMS_MAX = 20;
+const ALIKE_MAX = 3;
 const CONNECTIONS_MAX = 256; // of each server
 
 const CONNECTIONS = '$SYS.REQ.ACCOUNT.PING.CONNZ';
 
 /** @typedef {import('../nats/survey.js').Findings} Findings */
+
+/** @type {Findings} */
+const NOTHING_FOUND = { consumers: [], infos: [], missing: [], streams: 0, total: 0, done: false };
 
 /**
  * Lists the problems. A consumer's come with its info, from whichever server leads it. The others are those of the
@@ -40,17 +44,30 @@ function problemList({ consumers, infos, missing, done }, user) {
         ...missing,
         ...infos.filter(({ cluster }) => cluster?.name && !cluster.leader).map(({ config }) => config.name),
     ];
+    const leaderless = lost.filter((stream) => !named.has(stream));
+    /** @type {(texts: Child[]) => Child} Problems with the same advice share a line. */
+    const some = (texts) => [
+        texts.slice(0, ALIKE_MAX).map((text) => h('div', '', text)),
+        texts.length > ALIKE_MAX && h('div', '', `The same holds for ${exact(texts.length - ALIKE_MAX)} more.`),
+    ];
+    const alike = [...Map.groupBy(ofConsumers, ({ p }) => `${p.name} ${p.advice}`).values()];
     const lines = [
-        ...lost
-            .filter((stream) => !named.has(stream))
-            .map((stream) =>
-                line(
-                    'no leader',
-                    'error',
-                    ['The stream ', link(stream, 'stream', { stream }), ' has no leader, or is offline.'],
-                    'Bring back its servers.',
-                ),
-            ),
+        ...(leaderless.length === 0
+            ? []
+            : [
+                  line(
+                      'no leader',
+                      'error',
+                      some(
+                          leaderless.map((stream) => [
+                              'The stream ',
+                              link(stream, 'stream', { stream }),
+                              ' has no leader, or is offline.',
+                          ]),
+                      ),
+                      'Bring back the servers.',
+                  ),
+              ]),
         ...reported
             .filter((p) => !ofConsumers.some((known) => known.p.name === p.name))
             .map(({ items: [item], ...p }) =>
@@ -69,19 +86,28 @@ function problemList({ consumers, infos, missing, done }, user) {
                         ),
                 ),
             ),
-        ...ofConsumers.map(({ c, p }) => {
-            const params = { stream: c.stream_name, consumer: c.name };
+        ...alike.map((group) => {
+            const [
+                {
+                    c: first,
+                    p: { label, severity, advice },
+                },
+            ] = group;
+            /** @type {(c: ConsumerInfo) => Params} */
+            const at = (c) => ({ stream: c.stream_name, consumer: c.name });
             return line(
-                p.label,
-                p.severity,
-                [
-                    link(`${c.stream_name} / ${c.name}`, 'consumer', params),
-                    ` ${p.text}`,
-                    p.detail && ` (${p.detail})`,
-                    '.',
-                ],
-                p.advice,
-                linkButton('Open', address('consumer', params)),
+                label,
+                severity,
+                some(
+                    group.map(({ c, p }) => [
+                        link(`${c.stream_name} / ${c.name}`, 'consumer', at(c)),
+                        ` ${p.text}`,
+                        p.detail && ` (${p.detail})`,
+                        '.',
+                    ]),
+                ),
+                advice,
+                linkButton('Open', group.length === 1 ? address('consumer', at(first)) : address('consumers')),
             );
         }),
     ];
@@ -96,8 +122,9 @@ function problemList({ consumers, infos, missing, done }, user) {
             )
         );
     }
+    const folded = ofConsumers.length - alike.length + Math.max(0, leaderless.length - 1);
     return card(
-        head('Problems', h('span', 'soft', plural(lines.length, 'problem'))),
+        head('Problems', h('span', 'soft', plural(lines.length + folded, 'problem'))),
         h('ul', 'problems', lines.slice(0, PROBLEMS_MAX)),
         lines.length > PROBLEMS_MAX && link('All consumers, with problems first', 'consumers'),
     );
@@ -143,16 +170,22 @@ function jetStream(context) {
         ratesOf = rateMeters();
     /** @type {{ found: Findings, rates: Map<string, number | undefined> } | undefined} as of the last complete survey */
     let measured;
-    const load = async () => {
+    /** @type {{ found: Findings, account?: Config, letters?: number } | undefined} as of the last survey that has worked */
+    let last;
+    const loadUsage = async () => {
         const found = await survey();
         if (found.done && measured?.found !== found)
             measured = { found, rates: ratesOf(found.infos.map(({ config, state }) => [config.name, state.last_seq])) };
-        const [user, account, letters] = await Promise.all([
-            nc.user && js.isLocal ? userInfo(nc) : undefined,
+        const [account, letters] = await Promise.all([
             js.may('INFO') ? js.call('INFO').catch(() => undefined) : undefined,
-            countDeadLetters(context, found.consumers),
+            countDeadLetters(context, found.consumers, found.infos),
         ]);
-        return { found, user, account, letters: letters.total };
+        last = { found, account, letters: letters.total };
+    };
+    // The server still names its problems when JetStream does not reply, as after the loss of the quorum.
+    const load = async () => {
+        const failure = await loadUsage().catch((/** @type {unknown} */ error) => error);
+        return { failure, known: last, user: nc.user && js.isLocal ? await userInfo(nc) : undefined };
     };
     /** @type {(found: Findings) => Child} */
     const busiest = ({ infos, consumers, done }) => {
@@ -199,13 +232,23 @@ function jetStream(context) {
     return panel(
         context,
         load,
-        ({ found, user, account, letters }) => [
-            problemList(found, user),
-            surveyGaps(found),
-            usageTiles(found, account, letters),
-            card(head('Busiest streams', link('All streams', 'streams')), busiest(found)),
+        ({ failure, known, user }) => [
+            h(
+                'div',
+                'stack',
+                problemList(failure === undefined && known ? known.found : NOTHING_FOUND, user),
+                failure !== undefined && explain(failure),
+            ),
+            known &&
+                h(
+                    'div',
+                    failure === undefined ? 'stack' : 'stack stale',
+                    surveyGaps(known.found),
+                    usageTiles(known.found, known.account, known.letters),
+                    card(head('Busiest streams', link('All streams', 'streams')), busiest(known.found)),
+                ),
         ],
-        { partial: ({ found }) => !found.done },
+        { partial: ({ failure, known }) => failure === undefined && !known?.found.done },
     );
 }
 

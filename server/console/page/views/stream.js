@@ -1,4 +1,5 @@
 // One stream: its state, and tabs for its messages, consumers, subjects and settings.
+import { oldestTimes } from '../nats/awaited.js';
 import { token } from '../nats/jetstream.js';
 import { checkSubject } from '../nats/protocol.js';
 import { encode } from '../text/bytes.js';
@@ -106,6 +107,7 @@ function consumersTab(context, stream) {
         create = () => createConsumer(context, stream);
     const mayCreate = js.may(`CONSUMER.CREATE.${stream}.>`),
         endpoint = `CONSUMER.LIST.${stream}`;
+    const withOldest = oldestTimes(js);
     // Only a sorted list needs all pages.
     const load = async () => {
         const offset = offsetOf(params),
@@ -114,7 +116,11 @@ function consumersTab(context, stream) {
             ? { consumers: await js.list(endpoint, 'consumers') }
             : await js.call(endpoint, { offset });
         const { consumers } = await countDeadLetters(context, reply.consumers ?? []);
-        return { consumers, total: reply.total ?? consumers.length, skip: isWhole ? offset : 0 };
+        return {
+            consumers: await withOldest(consumers, []),
+            total: reply.total ?? consumers.length,
+            skip: isWhole ? offset : 0,
+        };
     };
     return card(
         head('Consumers', mayCreate && button('New consumer', create)),
