@@ -12,7 +12,7 @@
 
 /* ---- streams ---- */
 
-/* The value `b` of an entry in `blocks`. Its value `a` is the size of the file after a replay. */
+/* Each entry of a survey's `blocks` holds these flags, and the size that the file has after a replay. */
 enum {
     BLOCK_EXISTS = 1,
     BLOCK_UNREADABLE = 2,
@@ -32,6 +32,26 @@ struct stream_survey {
     uint64_t first_claimed_file; /* the lowest block that exists and has claims */
 };
 
+static bool has_any(const struct seqmap_entry *block, int flags)
+{
+    return (block->b & flags) != 0;
+}
+
+static void add_flags(struct seqmap_entry *block, int flags)
+{
+    block->b |= flags;
+}
+
+static uint64_t replayed_size(const struct seqmap_entry *block)
+{
+    return block->a;
+}
+
+static void set_replayed_size(struct seqmap_entry *block, uint64_t size)
+{
+    block->a = size;
+}
+
 /* Returns the block's entry, or NULL on allocation failure. */
 static struct seqmap_entry *block_of(struct stream_survey *s, uint32_t number)
 {
@@ -47,10 +67,10 @@ static struct seqmap_entry *block_of(struct stream_survey *s, uint32_t number)
     snprintf(name, sizeof name, "msgs/%u.blk", number);
     int rc = fit_stat(s->fit, s->dir, name, &there);
     size_t last = fit_history(s->fit, s->dir, name).last;
-    b->a = rc == 0 ? there.size : 0;
-    b->b = rc == 0 ? BLOCK_EXISTS : rc == -ENOENT ? 0 : BLOCK_UNREADABLE;
+    set_replayed_size(b, rc == 0 ? there.size : 0);
+    add_flags(b, rc == 0 ? BLOCK_EXISTS : rc == -ENOENT ? 0 : BLOCK_UNREADABLE);
     if (last != NO_EDIT)
-        b->b |= s->fit->edits[last].kind == JOURNAL_REMOVE ? BLOCK_REMOVED : BLOCK_CREATED;
+        add_flags(b, s->fit->edits[last].kind == JOURNAL_REMOVE ? BLOCK_REMOVED : BLOCK_CREATED);
     return b;
 }
 
@@ -59,13 +79,13 @@ static int follow_claim(void *ctx, const struct journal_entry *e)
 {
     struct stream_survey *s = ctx;
     struct seqmap_entry *b = e->block != 0 ? block_of(s, e->block) : NULL;
-    if (b == NULL || (b->b & (BLOCK_EXISTS | BLOCK_CREATED)) == 0 || (b->b & BLOCK_REMOVED) != 0)
+    if (b == NULL || !has_any(b, BLOCK_EXISTS | BLOCK_CREATED) || has_any(b, BLOCK_REMOVED))
         return s->fit->rc;
-    b->b |= BLOCK_CLAIMED;
-    if (e->offset > b->a)
-        b->b |= BLOCK_HAS_GAP;
-    else if (e->offset + e->bytes.len > b->a)
-        b->a = e->offset + e->bytes.len;
+    add_flags(b, BLOCK_CLAIMED);
+    if (e->offset > replayed_size(b))
+        add_flags(b, BLOCK_HAS_GAP);
+    else if (e->offset + e->bytes.len > replayed_size(b))
+        set_replayed_size(b, e->offset + e->bytes.len);
     return 0;
 }
 
@@ -112,10 +132,10 @@ static void read_lists(struct stream_survey *s)
 /* A full block has exactly its listed size, except while a job replaces it and the list says 1. */
 static bool satisfies(const struct seqmap_entry *b, const struct listed_block *e)
 {
-    if (e == NULL || (b->b & (BLOCK_UNREADABLE | BLOCK_REMOVED)) != 0)
+    if (e == NULL || has_any(b, BLOCK_UNREADABLE | BLOCK_REMOVED))
         return true;
-    return (b->b & (BLOCK_EXISTS | BLOCK_CREATED)) != 0 &&
-           (e->sealed && e->size > 1 ? b->a == e->size : b->a >= e->size);
+    return has_any(b, BLOCK_EXISTS | BLOCK_CREATED) &&
+           (e->sealed && e->size > 1 ? replayed_size(b) == e->size : replayed_size(b) >= e->size);
 }
 
 /* A block that lacks writes is old if the present blocks.db does not know them either. Otherwise it may be
@@ -124,8 +144,8 @@ static bool satisfies(const struct seqmap_entry *b, const struct listed_block *e
 static bool is_old(const struct stream_survey *s, const struct seqmap_entry *b, bool has_doomed_block)
 {
     bool list_agrees = s->knows_present && satisfies(b, block_list_find(&s->present, (uint32_t)b->key));
-    return has_doomed_block ? list_agrees || (b->b & (BLOCK_CREATED | BLOCK_CLAIMED)) != 0
-                            : list_agrees && (b->b & BLOCK_EXISTS) != 0;
+    return has_doomed_block ? list_agrees || has_any(b, BLOCK_CREATED | BLOCK_CLAIMED)
+                            : list_agrees && has_any(b, BLOCK_EXISTS);
 }
 
 static bool judge_survey(const struct stream_survey *s, bool has_doomed_block, struct verdict *v)
@@ -134,7 +154,7 @@ static bool judge_survey(const struct stream_survey *s, bool has_doomed_block, s
     *v = (struct verdict){.kind = MISFIT_EARLIER, .edits = SKIPS_REMOVALS, .claims_below = ALL_CLAIMS};
     for (const struct seqmap_entry *b = seqmap_after(&s->blocks, 0); b != NULL;
          b = seqmap_after(&s->blocks, b->key)) {
-        if ((b->b & BLOCK_HAS_GAP) == 0 && satisfies(b, block_list_find(&s->replayed, (uint32_t)b->key)))
+        if (!has_any(b, BLOCK_HAS_GAP) && satisfies(b, block_list_find(&s->replayed, (uint32_t)b->key)))
             continue;
         first_short = first_short == 0 ? b->key : first_short;
         if (is_old(s, b, has_doomed_block)) {
@@ -164,7 +184,7 @@ bool fit_judge_blocks(struct fit *f, const struct fit_path *dir, struct verdict 
 static bool is_missing(struct stream_survey *s, uint32_t number)
 {
     const struct seqmap_entry *b = block_of(s, number);
-    return b != NULL && (b->b & (BLOCK_EXISTS | BLOCK_UNREADABLE)) == 0;
+    return b != NULL && !has_any(b, BLOCK_EXISTS | BLOCK_UNREADABLE);
 }
 
 static int note_claimed_file(void *ctx, const struct journal_entry *e)
