@@ -32,7 +32,7 @@ struct js_step_down_request;
 /* The cause of RAFT_NOTE_DIVERGED, for the log. */
 #define JS_ROLLBACK_TEXT                                                                               \
     "its leader lacks entries that it has committed, so a quorum was rolled back, as by a restore of " \
-    "volume snapshots"
+    "volume snapshots or, with replica_ack: written, a power cut"
 
 struct js_group_config {
     slice name;           /* from the assignment, such as "S-R3F-iVyzGNSn" */

@@ -183,6 +183,26 @@ static void a_lame_duck_leads_nobody(void)
     sim_server_free(c.servers[0]);
 }
 
+/* A loop that waited for this snapshot's fsync could not report that the disk hangs. */
+static void the_periodic_meta_snapshot_is_left_to_the_storage(void)
+{
+    static struct cluster c;
+    const char *compacted = "\"snapshot\":{\"pending_entries\":0";
+    begin(&c, 3, "");
+    sim_server_run(c.servers[0], 70 * SECOND);
+    CU_ASSERT(says(&c, "$JS.API.STREAM.CREATE.A", "{\"name\":\"A\"}", "config"));
+    sim_server_run(c.servers[0], SECOND);
+    for (int i = 0; i < 3; i++)
+        sim_server_stall(c.servers[i], SIM_STALL_JOBS);
+    sim_server_run(c.servers[0], 70 * SECOND);
+    CU_ASSERT(sim_client_ask(c.operator, JSZ, "", "\"pending_entries\":", 3, SECOND / 5) >= 0);
+    CU_ASSERT(sim_client_ask(c.operator, JSZ, "", compacted, 3, SECOND / 5) < 0);
+    for (int i = 0; i < 3; i++)
+        sim_server_stall(c.servers[i], SIM_STALL_NONE);
+    CU_ASSERT(sim_client_ask(c.operator, JSZ, "", compacted, 130, SECOND) >= 0);
+    sim_server_free(c.servers[0]);
+}
+
 /* The log of the table grows until it has as many entries as the operator wants, or a server comes or goes.
  * covers: JC-35 JC-37 */
 static void the_tables_log_is_as_long_as_configured(void)
@@ -429,6 +449,7 @@ static const struct unit_test tests[] = {
     UNIT_TEST(silence_is_not_the_end),
     UNIT_TEST(a_leader_that_stops_hands_over),
     UNIT_TEST(a_lame_duck_leads_nobody),
+    UNIT_TEST(the_periodic_meta_snapshot_is_left_to_the_storage),
     UNIT_TEST(the_tables_log_is_as_long_as_configured),
     UNIT_TEST(a_removed_server_uses_nothing),
     UNIT_TEST(a_broken_disk_leads_nobody),

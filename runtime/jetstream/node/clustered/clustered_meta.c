@@ -24,7 +24,10 @@ const struct meta_engine *js_clustered_table(const struct js_clustered *c)
 
 static void save(void *ctx);
 
-static void save_now(struct js_clustered *c, bool force)
+/* The periodic snapshot goes through the storage, because the API loop also watches for a disk that hangs. */
+enum save_mode { SAVE_IN_BACKGROUND, SAVE_NOW, SAVE_FORCED };
+
+static void save_table(struct js_clustered *c, enum save_mode mode)
 {
     struct raft_group *g = js_cluster_meta(c->node->cluster);
     struct net_loop *l = c->node->api_loop;
@@ -37,13 +40,17 @@ static void save_now(struct js_clustered *c, bool force)
     js_deleted_save(c);
     /* A start derives a mark that is not on the disk from the log again. */
     if (!stream_marks_at_risk(c->node->stream_marks) && meta_engine_save(c->table, &block, &len)) {
-        rc = js_group_snapshot(g, slice_make(block, len), force);
+        slice state = slice_make(block, len);
+        rc = mode == SAVE_IN_BACKGROUND ? raft_node_snapshot_soon(raft_group_node(g), state)
+                                        : js_group_snapshot(g, state, mode == SAVE_FORCED);
         free(block);
     }
     if (rc == RAFT_OK)
         js_cluster_note_snapshot(c->node->cluster, env_mono_ns(l->env) - began);
     bool ok = rc == RAFT_OK || rc == RAFT_NO_SNAPSHOT; /* nothing is new */
-    c->log->entries = ok ? 0 : c->log->entries;
+    /* The storage does not report a failed save, so the next period looks again. */
+    if (rc == RAFT_NO_SNAPSHOT || (rc == RAFT_OK && mode != SAVE_IN_BACKGROUND))
+        c->log->entries = 0;
     net_arm(l, &c->log->snapshot, l->now + (ok ? SNAPSHOT_EACH : RETRY), save, c);
 }
 
@@ -63,7 +70,7 @@ static void save(void *ctx)
 {
     struct js_clustered *c = ctx;
     if (c->log->entries > 0 && is_long(c))
-        save_now(c, false);
+        save_table(c, SAVE_IN_BACKGROUND);
     else
         js_node_arm(c->node, &c->log->snapshot, SNAPSHOT_EACH, save, c);
 }
@@ -161,7 +168,7 @@ static void lead(struct js_clustered *c)
         js_clustered_out_of_memory(c);
     meet(c, &(struct peer_set){0});
     if (is_long(c))
-        save_now(c, false);
+        save_table(c, SAVE_NOW);
     if (c->lead != NULL)
         leader_wait_serve(&c->api->for_lead);
     handover_wake(&c->handover);
@@ -203,7 +210,7 @@ static void run_note(struct net_task *t, struct net_loop *l)
         else if (n->note == RAFT_NOTE_LEADER && s.leading && c->settled && c->rebuilt == NULL)
             lead(c);
         if (n->note == RAFT_NOTE_CAUGHT_UP || n->note == RAFT_NOTE_MEMBERS) {
-            save_now(c, true);
+            save_table(c, SAVE_FORCED);
             js_clustered_members_changed(c);
             js_clustered_wake_deferred(c);
         }
