@@ -6,7 +6,7 @@
 - The architecture page names every directory of runtime/ and server/, the headers in MAPS every file of their
   directory, and differences.md every page of docs/differences/.
 - The index links to every page, and every known defect has its ID and its three lines.
-- The error codes have the server's texts.
+- The error codes and the quoted log lines have the server's texts.
 - With BUILD, every `conf` block passes that server's `midge -t`.
 - Every `./build.sh COMMAND` exists, and the chart matches its table.
 """
@@ -26,6 +26,8 @@ MAPS = ("runtime/store/file/fs_private.h", "runtime/fabric/leaf/leaf_private.h",
             "consumers/hosted_consumer", "replica/replica", "hosted/hosted", "core/node_state")))
 SOURCE = re.compile(r"`(\w[\w/]*\.[ch])`")
 FENCE = re.compile(r"^ *```(\w*)\n(.*?)^ *```\n", re.M | re.S)
+LOG_QUOTE = re.compile(r"\b(?:log (?:says|warns|line)|logs|logged)\b(?:, with|, for example,)?"
+                       r"[^`.|,]{0,40}`([^`]+ [^`]+)`")
 DEFECT = r"[A-Z]{4,}-\d+"
 ONLY_IN_MIDGE = ("ORDER-", "TIER-", "TOOL-")  # The Go server has no such feature to compare.
 counts = {"passed": 0, "failed": 0, "skipped": 0}
@@ -96,13 +98,14 @@ def check_index() -> None:
 def check_defects() -> None:
     """A warning cannot vanish unnoticed: each number up to a prefix's highest is an entry, or is in the changelog."""
     entries: list[str] = []
-    for page in (ROOT / "docs/production.md", *sorted(ROOT.glob("docs/defects/*.md"))):
+    for page in sorted(ROOT.glob("docs/defects/*.md")):
         text = page.read_text()
         entries += re.findall(rf"^\| ({DEFECT}) \|", text, re.M)
         for name, body in re.findall(rf"^#+ ({DEFECT}): .*\n((?:(?!#).*\n)*)", text, re.M):
             entries.append(name)
             compares = not name.startswith(ONLY_IN_MIDGE)
-            for line in ("Sign", "Way around", *(["Go server"] if compares else [])):
+            reach = ["Reach"] if page.name == "data.md" else []
+            for line in (*reach, "Sign", "Way around", *(["Go server"] if compares else [])):
                 check(f"- **{line}:** " in body, f"{page.relative_to(ROOT)}: {name} lacks the line '{line}'")
     fixed = set(re.findall(rf"\b{DEFECT}\b", (ROOT / "CHANGELOG.md").read_text()))
     known = {*entries, *fixed}
@@ -112,6 +115,21 @@ def check_defects() -> None:
         highest = max(int(name.partition("-")[2]) for name in known if name.startswith(f"{prefix}-"))
         missing = [name for n in range(1, highest) if (name := f"{prefix}-{n}") not in known]
         check(not missing, f"{missing}: neither a known defect, nor named as fixed in CHANGELOG.md")
+
+
+def check_quoted_log_lines() -> None:
+    """A reader searches the log for these texts. Numbers and words in capitals stand for values."""
+    source = "".join(file.read_text(errors="replace") for top in ("runtime", "server")
+                     for file in (ROOT / top).rglob("*.[ch]"))
+    source = re.sub(r'"[\s\\]*"', "", source).replace('\\"', '"')
+    quotes = 0
+    for page in sorted([*ROOT.glob("docs/*.md"), *ROOT.glob("docs/defects/*.md")]):
+        prose = " ".join(FENCE.sub("", page.read_text()).split())
+        for quote in LOG_QUOTE.findall(prose):
+            quotes += 1
+            parts = re.split(r" ?(?:\d+|\b[A-Z]{4,}\b|\.\.\.) ?", quote)
+            check(all(part in source for part in parts), f"{page.relative_to(ROOT)}: no log line has '{quote}'")
+    check(quotes > 0, "the manual quotes no log line")
 
 
 def check_error_codes() -> None:
@@ -184,6 +202,7 @@ def main() -> int:
     check_chart()
     check_index()
     check_defects()
+    check_quoted_log_lines()
     check_error_codes()
     check_tree()
     check_source_names()
