@@ -230,8 +230,9 @@ static raft_id stranger(unsigned i)
 static void answer_of(struct probe *p, raft_id who)
 {
     struct raft_status s = probe_status(p);
-    struct raft_msg m = {.type = RAFT_MSG_APPEND_RESPONSE,
-                         .append_response = {raft_term_at(p->r, s.pindex), s.pindex, who, true, false}};
+    struct raft_msg m = {
+        .type = RAFT_MSG_APPEND_RESPONSE,
+        .append_response = {raft_term_at(p->r, s.pindex), s.pindex, who, true, false, false}};
     hear(p, p->appends, PROBE_NOBODY, m);
 }
 
@@ -296,7 +297,7 @@ static void a_full_group_takes_nobody(void)
     }
     for (unsigned i = 1; i < RAFT_PEERS_MAX; i++) {
         struct raft_msg m = {.type = RAFT_MSG_APPEND_RESPONSE,
-                             .append_response = {1, 1, ids[i], true, false}};
+                             .append_response = {1, 1, ids[i], true, false, false}};
         raft_step(r, &(struct raft_event){.type = RAFT_EV_MESSAGE, .now = now, .to = inbox, .msg = &m}, &u);
     }
     for (uint64_t op = 1; op < 20; op++)
@@ -305,7 +306,7 @@ static void a_full_group_takes_nobody(void)
     CU_ASSERT_FATAL(s.role == RAFT_LEADER && s.commit == 1);
     for (int i = 0; i < 10; i++) {
         struct raft_msg m = {.type = RAFT_MSG_APPEND_RESPONSE,
-                             .append_response = {1, 1, probe_id('Z'), true, false}};
+                             .append_response = {1, 1, probe_id('Z'), true, false, false}};
         raft_step(r, &(struct raft_event){.type = RAFT_EV_MESSAGE, .now = now, .to = inbox, .msg = &m}, &u);
     }
     raft_get_status(r, &s);
