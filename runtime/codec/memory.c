@@ -19,5 +19,5 @@ uint8_t *codec_out_grow(struct codec_out *out, size_t n)
     size_t at = out->len, need = add(at, n);
     bool grown = at <= out->cap && out->grow != NULL && out->grow(out, need);
     out->len = need;
-    return grown ? out->ptr + at : NULL;
+    return grown && out->ptr != NULL ? out->ptr + at : NULL;
 }
