@@ -86,12 +86,11 @@ bool leaf_rename_requestor(struct leaf *f, struct message *m, struct codec_out *
     struct leaf_nodes *n = leaf_nodes_of(f);
     uint8_t room[CLIENT_INFO_ROOM];
     struct client_info info;
-    struct codec_out json = {.grow = delivery_text_grow};
+    struct codec_out json = {.grow = delivery_text_grow}, rest = {.grow = delivery_text_grow};
     if (m->reply.len == 0 || m->hdr.len == 0 || !atomic_load(&n->has_aliases) ||
         !client_info_read(m->hdr, &info, room))
         return true;
     if (write_info(n, &info, &json)) {
-        struct codec_out rest = {.grow = delivery_text_grow};
         codec_headers_strip(&rest, m->hdr, SLICE_LIT(CLIENT_INFO_HEADER));
         codec_headers_set_unchecked(hdr, codec_out_slice(&rest), SLICE_LIT(CLIENT_INFO_HEADER),
                                     codec_out_slice(&json));
@@ -99,8 +98,8 @@ bool leaf_rename_requestor(struct leaf *f, struct message *m, struct codec_out *
             m->hdr = codec_out_slice(hdr);
             m->body = NULL; /* it has the old one */
         }
-        free(rest.ptr);
     }
+    free(rest.ptr);
     free(json.ptr);
-    return codec_out_ok(hdr);
+    return codec_out_ok(&json) && codec_out_ok(&rest) && codec_out_ok(hdr);
 }

@@ -13,7 +13,6 @@
 #include <stdlib.h>
 
 #define LOOK_EVERY INT64_C(100000000)
-#define TOLD_AFTER INT64_C(100000000) /* then it is worth a line */
 
 #define SCRUB_BYTES_A_SECOND (8u << 20)   /* of the whole server */
 #define SCRUB_BYTES_MIN      (128u << 10) /* what a small file counts as */
