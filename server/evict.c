@@ -8,8 +8,9 @@
 
 struct eviction {
     struct client_host *host;
-    bool (*closes)(struct client *c); /* closes it, or leaves it alone */
-    const char *before, *behind;      /* of their number, in the log */
+    /* Closes the client if it is no longer allowed, and returns whether it did. */
+    bool (*closes)(struct client *c);
+    const char *before, *behind; /* The log text before and after the number of closed clients. */
     _Atomic int64_t closed;
 };
 
@@ -74,7 +75,7 @@ void evict_unpinned(struct client_host *h)
 static bool check_token(struct client *c)
 {
     client_check_oidc_token(c);
-    return false; /* The check ends later, and logs a refusal itself. */
+    return false; /* The check is asynchronous, and logs a refusal itself. */
 }
 
 void evict_withdrawn_keys(void *host)
@@ -82,16 +83,16 @@ void evict_withdrawn_keys(void *host)
     begin(&(struct eviction){.host = host, .closes = check_token});
 }
 
-/* ---- an account that has too many: the newest go ---- */
+/* ---- closing the newest connections of an account that exceeds its limit ---- */
 
 struct newest {
     struct client_host *host;
     uint64_t account;
     size_t excess;
-    pthread_mutex_t lock; /* over the rest, in the first round */
-    uint64_t *numbers;    /* of its clients */
+    pthread_mutex_t lock; /* Protects the members below while the loops collect the client numbers. */
+    uint64_t *numbers;    /* The numbers of the account's clients. A newer client has a higher number. */
     size_t count, room;
-    uint64_t oldest; /* in the second round: of those that go */
+    uint64_t oldest; /* The number of the oldest client that is to be closed. */
 };
 
 static void free_newest(void *ctx)

@@ -1,6 +1,6 @@
 #include "server/rate_drain.h"
 
-#define QUIET_NS     INT64_C(250000000) /* above the time in which TCP reopens a closed window */
+#define QUIET_NS     INT64_C(250000000) /* Longer than the time that TCP needs to reopen a closed window. */
 #define DRAIN_MAX_NS INT64_C(2000000000)
 
 static void end_pauses(struct net_loop *l, void *ctx)

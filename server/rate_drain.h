@@ -1,4 +1,4 @@
-/* rate_drain.h: lets the input that rate limits hold back pass before the server stops.
+/* rate_drain.h: processes the client input that rate limits have delayed, before the server stops.
  *
  * It lifts the limits of all accounts, and waits until the limited connections have published nothing for a
  * moment, but for two seconds at most. It belongs to the first loop, and starts as {0}. */
@@ -16,7 +16,7 @@ struct rate_drain { /* private */
     void *ctx;
 };
 
-/* Calls `done` when the input has passed, and at once if no message has ever waited. */
+/* Calls `done` when the delayed input has been processed, or at once if no message was ever delayed. */
 void rate_drain_start(struct rate_drain *d, struct client_host *host, void (*done)(void *ctx), void *ctx);
 /* Cancels the wait when the loop stops. */
 void rate_drain_stop(struct rate_drain *d, struct net_loop *first);

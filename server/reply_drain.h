@@ -1,7 +1,7 @@
 /* reply_drain.h: lets the clients get the replies to their last requests before the server stops.
  *
  * It retires all clients (client_retire), and waits until none expects a reply, but for a second at most. It
- * belongs to the first loop, and starts as {0}. Without memory it does not wait. */
+ * belongs to the first loop, and starts as {0}. On allocation failure it does not wait. */
 #ifndef SERVER_REPLY_DRAIN_H
 #define SERVER_REPLY_DRAIN_H
 
@@ -10,14 +10,16 @@
 struct reply_drain { /* private */
     struct net_loops *loops;
     struct net_timer timer;
-    struct net_task asked; /* returns to the first loop after all loops have asked their clients */
-    atomic_bool expected;  /* a client expects a reply */
+    /* The task that resumes on the first loop after all loops have checked their clients. */
+    struct net_task asked;
+    atomic_bool expected; /* a client expects a reply */
     int64_t deadline;
-    void (*done)(void *ctx); /* NULL while it does not run */
+    void (*done)(void *ctx); /* NULL while no drain is running. */
     void *ctx;
 };
 
-/* Calls `done` on the first loop. Does nothing while it runs already. */
+/* Starts the drain, which calls `done` on the first loop when it ends. Does nothing if a drain is running
+ * already. */
 void reply_drain_start(struct reply_drain *d, struct net_loops *loops, void (*done)(void *ctx), void *ctx);
 /* Cancels the wait when the loop stops. */
 void reply_drain_stop(struct reply_drain *d, struct net_loop *first);

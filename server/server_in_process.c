@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 struct handover {
-    struct net_task task; /* first */
+    struct net_task task; /* Must be the first member. */
     struct server *server;
     struct env_pipe *pipe;
 };

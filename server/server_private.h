@@ -33,7 +33,7 @@
 #include "server/wiring/websocket.h"
 #include "net/memory_watch.h"
 
-/* A task by which another thread has the first loop do something. */
+/* A task that another thread posts to the first loop. */
 struct control_task {
     struct net_task task;
     struct server *server;
@@ -54,7 +54,8 @@ struct server {
     struct client_settings *settings;
     /* The first settings, kept because JetStream and the routes borrow their strings. */
     struct client_settings *first_settings;
-    /* Likewise, the settings of the reload that added the first leaf nodes; or NULL. */
+    /* The settings of the reload that added the first leaf nodes, or NULL. They are kept because their
+     * strings are borrowed. */
     struct client_settings *first_leaf_settings;
     struct memory_watch memory_watch;
     struct net_listener *listener;
@@ -72,13 +73,15 @@ struct server {
     struct rate_drain drain;
     struct reply_drain replies;
     struct lame_duck duck;
-    struct net_timer handover_poll; /* while the server waits for its handovers before it ends */
+    /* The timer with which a stopping server polls for the end of its leader handovers. */
+    struct net_timer handover_poll;
     int64_t handover_deadline;
     struct control_task monitor_task, start_task, duck_task, end_task;
     atomic_bool ready, ending;
     atomic_int port;
     atomic_bool failed; /* the start failed and logged why, so the shutdown is not logged */
-    char *ports_file;   /* its path, or NULL; the first loop owns it until `ready` */
+    /* The path of the ports file, or NULL. The first loop owns it until `ready` is set. */
+    char *ports_file;
 };
 
 static inline struct log *server_log(const struct server *s)

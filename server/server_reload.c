@@ -18,7 +18,8 @@
 
 /* ---- reload ---- */
 
-/* Until the server is ready, its start still has to write the file. */
+/* Rewrites the ports file. Before the server is ready this does nothing, because the startup will write the
+ * file. */
 static void renew_ports_file(struct server *s)
 {
     if (!atomic_load(&s->ready))
@@ -33,7 +34,8 @@ static void jetstream_started(void *ctx, const char *failure)
         log_err(server_log(ctx), "Can't start JetStream: %s", failure);
 }
 
-/* What cannot start now is told, and the server goes on without it. */
+/* Applies the reloaded options to JetStream, and starts it if they enable it. If it cannot start, that is
+ * logged and the server continues without it. */
 static void follow_jetstream(struct server *s)
 {
     char err[JETSTREAM_ERROR_MAX];
@@ -53,8 +55,8 @@ static void follow_jetstream(struct server *s)
 }
 
 struct routes_task {
-    struct control_task control; /* first */
-    struct net_tls_context *tls; /* when they had none until now */
+    struct control_task control; /* Must be the first member. */
+    struct net_tls_context *tls; /* The new TLS context if the routes had none before this reload, or NULL. */
 };
 
 static void run_routes(struct net_task *task, struct net_loop *l)
@@ -72,7 +74,7 @@ static void run_routes(struct net_task *task, struct net_loop *l)
     free(task);
 }
 
-/* On the first loop, which owns what is dialled. */
+/* Posts the reload of the routes to the first loop, which owns the outgoing connection attempts. */
 static void renew_routes(struct server *s)
 {
     char err[SETTINGS_ERROR_MAX];
@@ -90,7 +92,7 @@ static void renew_routes(struct server *s)
 }
 
 struct leafs_task {
-    struct control_task control; /* first */
+    struct control_task control; /* Must be the first member. */
     struct leaf_inbound inbound;
 };
 
@@ -106,9 +108,9 @@ static void run_leafs(struct net_task *task, struct net_loop *l)
 }
 
 struct first_leafs_task {
-    struct control_task control; /* first */
+    struct control_task control; /* Must be the first member. */
     struct client_places urls;
-    bool alone; /* until now: the fabric is new, too */
+    bool alone; /* The server had no fabric before this reload, so the fabric must be started too. */
 };
 
 static void run_first_leafs(struct net_task *task, struct net_loop *l)
@@ -126,7 +128,7 @@ static void run_first_leafs(struct net_task *task, struct net_loop *l)
     free(task);
 }
 
-/* A reload makes a leaf node of a server that was none. */
+/* Starts leaf node support on a server that had none before this reload. */
 static void begin_leafs(struct server *s)
 {
     const struct options *o = s->options;
@@ -201,7 +203,8 @@ static bool open_log(struct server *s, char *err)
     return log_open(server_log(s), s->options, s->config.program, err);
 }
 
-/* What a reload changes beside settings and accounts. */
+/* Applies the parts of a reload other than the settings and the accounts. `areas` has the OPTIONS_AREA flags
+ * of what changed. */
 static void apply_areas(struct server *s, unsigned areas)
 {
     char err[FILES_ERROR_MAX];
@@ -225,8 +228,9 @@ static void apply_areas(struct server *s, unsigned areas)
     evict_unpinned(&s->host);
 }
 
-/* The new snapshots, complete, and the tenants locked; or nothing and a sentence in err. An authority that is
- * asked for a staple may take its time: meanwhile accounts are still loaded. */
+/* Builds the new settings and accounts, and returns true with jwt_accounts_lock held. On failure it returns
+ * false with a message in `err`, and without the lock. The lock is taken after the settings are built, so
+ * that JWT accounts can still be loaded while a slow OCSP responder is queried for a staple. */
 static bool make_snapshots(struct server *s, struct options *options, struct client_settings **settings,
                            struct import_set **accounts, struct jwt_account_set **jwt_accounts, char *err)
 {
@@ -294,7 +298,8 @@ bool server_reload(struct server *s, struct options *options, char *err)
         return false;
     }
     bool was_open = is_open(s);
-    /* From here on nothing fails. Settings first: whoever is authorised anew is so under them. */
+    /* Nothing fails from here on. The settings are published before the accounts, so that clients are
+     * reauthorized under the new settings. */
     s->settings = settings;
     s->options = options;
     atomic_store(&s->host.settings, settings);
@@ -336,7 +341,7 @@ bool server_reload(struct server *s, struct options *options, char *err)
 }
 
 struct barrier {
-    struct net_task task; /* first */
+    struct net_task task; /* Must be the first member. */
     struct net_loop *loop;
     sem_t passed;
 };
@@ -347,7 +352,8 @@ static void barrier_passed(void *ctx, bool stalled)
     sem_post(&((struct barrier *)ctx)->passed);
 }
 
-/* JetStream that the reload has enabled starts on all loops before it reads its streams. */
+/* Passes all loops a second time, because JetStream that the reload has enabled starts on all loops before it
+ * reads its streams. */
 static void barrier_again(void *ctx, bool stalled)
 {
     (void)stalled;
@@ -359,7 +365,8 @@ static void run_barrier(struct net_task *task, struct net_loop *l)
     net_await_all(l, barrier_again, task);
 }
 
-/* A loop runs its tasks in order, so the barrier passes it after those of the reload. */
+/* Blocks until the loops have applied the reload. A loop runs its tasks in order, so the barrier task runs
+ * after the reload's tasks. */
 void server_await_reload(struct server *s)
 {
     struct barrier b = {.task.fn = run_barrier, .loop = &s->host.loops->loops[0]};

@@ -1,4 +1,4 @@
-/* From the first listener to "Server is ready". */
+/* The server's startup, from opening the first listener to logging "Server is ready". */
 #include "server/server_private.h"
 
 #include "base/container_of.h"
@@ -25,7 +25,8 @@ static void host_port(const struct server *s, int port, char *buf, size_t size)
     snprintf(buf, size, "%s%.*s%s:%d", v6 ? "[" : "", LOG_SLICE(s->options->host), v6 ? "]" : "", port);
 }
 
-/* Once while it lasts, and at most once a second when it comes and goes. */
+/* Logs an accept error of the client listener. A lasting error is logged once, and an intermittent one at
+ * most once a second. */
 static void on_trouble(int err, int sleep_ms, void *ctx)
 {
     struct server *s = ctx;
@@ -44,7 +45,7 @@ static void on_trouble(int err, int sleep_ms, void *ctx)
 
 const struct net_listener_handler server_client_listener = {.accepted = on_accepted, .trouble = on_trouble};
 
-/* The bound port is known now: INFO says it. What is wrong with client_advertise, or NULL. */
+/* Puts the bound port, or client_advertise, into INFO. Returns NULL, or the error in client_advertise. */
 static const char *publish_port(struct server *s, int port)
 {
     struct codec_info *info = &s->settings->info;
@@ -108,7 +109,7 @@ void server_write_ports_file(struct server *s)
             .port = atomic_load(&s->websocket_port),
         },
     };
-    size_t count = 0; /* of those that are there, which stay in order */
+    size_t count = 0; /* The number of ports in use. They are moved to the front, in order. */
     for (size_t i = 0; i < sizeof ports / sizeof ports[0]; i++) {
         if (ports[i].port != 0)
             ports[count++] = ports[i];
@@ -164,7 +165,7 @@ static bool start_cluster(struct server *s, uint16_t port)
     return rc == 0;
 }
 
-/* Before streams are read, which may take long: whoever watches sees that it does. */
+/* Opens the monitoring port before the streams are loaded, so that an operator can watch a long startup. */
 static void run_monitor(struct net_task *task, struct net_loop *l)
 {
     struct server *s = CONTAINER_OF(task, struct control_task, task)->server;
@@ -172,7 +173,7 @@ static void run_monitor(struct net_task *task, struct net_loop *l)
         cannot_start(s);
 }
 
-/* The ports of browsers and things. They say by themselves why they can not listen. */
+/* Opens the WebSocket and MQTT listeners. Returns false if one fails, which has then logged the reason. */
 static bool listen_for_layers(struct server *s)
 {
     int websocket = websocket_server_listen(s->websocket, s->options);
@@ -188,7 +189,7 @@ static bool listen_for_layers(struct server *s)
     return true;
 }
 
-/* 0: it can not, and has said why. */
+/* Opens the client listener and returns its port. On failure it logs the reason and returns 0. */
 static uint16_t listen_for_clients(struct server *s)
 {
     struct env_addr addr, bound;

@@ -141,7 +141,8 @@ static void take_out(struct answers *t, struct answer *a)
     t->bytes -= size_of(a);
 }
 
-/* Twice the slots when there are as many entries. */
+/* Doubles the number of slots when there are as many entries as slots. Returns false if the table has no
+ * slots and none can be allocated. */
 static bool make_room(struct answers *t)
 {
     if (t->count < t->slot_count)
@@ -196,7 +197,7 @@ struct answer *answers_find(struct answers *t, uint64_t id, int64_t now)
 {
     pthread_mutex_lock(&t->lock);
     struct answer *a = lookup(t, id);
-    if (a != NULL && a->deadline <= now) /* too late; answers_expire says so */
+    if (a != NULL && a->deadline <= now) /* The response is too late. answers_expire will remove the entry. */
         a = NULL;
     if (a != NULL && a->response == SHARE_SINGLETON) {
         take_out(t, a);

@@ -42,9 +42,10 @@ static bool has(const slice *list, size_t count, slice one)
     return false;
 }
 
-/* ---- whom it is asked about ---- */
+/* ---- which logins go to the service ---- */
 
-/* Operator mode: the account that somebody belongs to may have a service of its own. */
+/* In operator mode, stores the callout configuration from the JWT of account `bound` in *out. Returns false
+ * if it has none. */
 static bool of_account(const struct accounts *t, const struct account *bound, struct callout_config *out)
 {
     const struct jwt *claims = bound == NULL ? NULL : accounts_claims(t, bound->name);
@@ -61,7 +62,7 @@ static bool of_account(const struct accounts *t, const struct account *bound, st
     return true;
 }
 
-/* Who has no name is nobody's service, whatever the list says. */
+/* Returns whether the user is in the list of users that bypass the callout. An empty name never matches. */
 static bool is_spared(const slice *names, size_t count, slice name)
 {
     return name.len > 0 && has(names, count, name);
@@ -94,7 +95,7 @@ bool callout_is_service(const struct accounts *t, const struct account *bound, s
            slice_eq(bound->name, c->account.len > 0 ? c->account : SLICE_LIT(ACCOUNT_GLOBAL));
 }
 
-/* ---- reading the answer ---- */
+/* ---- reading the response ---- */
 
 __attribute__((format(printf, 2, 3))) static void fail(struct callout_answer *a, const char *fmt, ...)
 {
@@ -160,7 +161,7 @@ void callout_answer_free(struct callout_answer *a)
     a->response = a->user = NULL;
 }
 
-/* ---- judging it ---- */
+/* ---- validating the response ---- */
 
 static bool is_signer(const struct jwt *account, slice key)
 {
@@ -171,7 +172,8 @@ static bool is_signer(const struct jwt *account, slice key)
     return account != NULL && slice_eq(account->subject, key);
 }
 
-/* Who seals has the service's own key; else it is the signature that counts. */
+/* An encrypted response proves that the sender has the service's curve key. Any other response must be signed
+ * by a known key. */
 static bool check_signer(struct callout_answer *a, const struct callout_asked *asked,
                          const struct accounts *t)
 {
@@ -225,7 +227,7 @@ static bool check_user(struct callout_answer *a, const struct callout_asked *ask
     return a->reason[0] == '\0';
 }
 
-/* Configuration: the user token names the account as its audience. */
+/* Decides the login without an operator: the audience of the user JWT names the account. */
 static enum login_verdict judge_configured(struct callout_answer *a, const struct callout_asked *asked,
                                            const struct accounts *t, int64_t left, struct login *out,
                                            struct account **account, struct permissions **perms)
@@ -264,7 +266,8 @@ static enum login_verdict judge_configured(struct callout_answer *a, const struc
     return LOGIN_OK;
 }
 
-/* Operator mode: the user belongs to the account of the service, or to one that this may give. */
+/* Decides the login in operator mode: the user must belong to the service's account, or to an account that
+ * the service may assign. */
 static enum login_verdict judge_claimed(struct callout_answer *a, const struct callout_asked *asked,
                                         const struct accounts *t, struct login *out, struct account **account,
                                         struct permissions **perms, char wanted[CODEC_NKEY_PUBLIC + 1])

@@ -1,7 +1,9 @@
-/* callout.h: a service that decides who comes in (docs/spec/accounts-auth.md, section 23).
+/* callout.h: auth callout, in which an external service authorizes logins (docs/spec/accounts-auth.md,
+ * section 23).
  *
- * Configured for the whole server, or in operator mode by the token of an account. Here is what it says, whom
- * it is asked about, and what its answer is worth; client/client_callout.c does the asking. Pure. */
+ * The service is configured for the whole server, or in operator mode by an account's JWT. This module holds
+ * the configuration, decides which logins go to the service, and validates its response.
+ * client/client_callout.c sends the requests. The functions are pure. */
 #ifndef ACCOUNT_CALLOUT_H
 #define ACCOUNT_CALLOUT_H
 
@@ -10,55 +12,60 @@
 #define CALLOUT_SUBJECT "$SYS.REQ.USER.AUTH"
 
 struct callout_config {
-    slice issuer;       /* account key that signs answers and users */
-    slice account;      /* where the service is; empty: $G */
-    slice xkey;         /* of the service: requests are sealed; empty: they are not */
-    const slice *users; /* who are let in as they are: the service itself */
+    slice issuer;  /* account key that signs answers and users */
+    slice account; /* The account in which the service runs. Empty means $G. */
+    /* The service's curve key, for which requests are encrypted. Empty means no encryption. */
+    slice xkey;
+    const slice *users; /* The users that bypass the callout: those of the service itself. */
     size_t user_count;
-    const slice *accounts; /* only these are asked about (configuration), or may be given (operator mode) */
+    /* In a configuration, the only accounts whose users go to the service. In operator mode, the accounts
+     * that the service may assign. */
+    const slice *accounts;
     size_t account_count;
 };
 
-/* A copy in one block, to be freed; NULL when out of memory. */
+/* Returns a deep copy in one allocation, which the caller frees, or NULL on allocation failure. */
 struct callout_config *callout_copy(const struct callout_config *c);
 
-/* Is the service asked about somebody who calls himself `name` (as monitoring shows him) and, as far as the
- * server itself goes, belongs to this account (NULL: he is refused)? *out says which service. */
+/* Returns whether a login must go to a callout service, and stores that service's configuration in *out.
+ * `name` is the user's name as monitoring shows it. `bound` is the account that the server's own
+ * authentication gave the user, or NULL if that refused the user. */
 bool callout_applies(const struct accounts *t, const struct account *bound, slice name,
                      struct callout_config *out);
 
 /* Returns whether this user of this account is one of `auth_users`, in the service's account. */
 bool callout_is_service(const struct accounts *t, const struct account *bound, slice name);
 
-/* ---- the answer ---- */
+/* ---- the response ---- */
 
 struct callout_answer {
-    struct jwt *response, *user; /* the second may be NULL */
-    bool sealed;                 /* it came from who has the service's curve key */
-    char reason[JWT_ERROR_MAX];  /* why it is none; empty: it is one */
+    struct jwt *response, *user; /* `user` may be NULL. */
+    bool sealed;                 /* The response was encrypted with the service's curve key. */
+    char reason[JWT_ERROR_MAX];  /* The reason why the response was rejected, or empty. */
     char user_fault[JWT_ERROR_MAX];
 };
 
 struct callout_asked {
     const struct callout_config *config;
     bool operator_mode;
-    slice user;               /* the fresh key that the request was about */
+    slice user;               /* The one-time user nkey that was generated for the request. */
     slice server;             /* this server's key */
     unsigned connection_type; /* one of ACCOUNT_CONN_* */
-    const char *address;      /* that the connection comes from */
+    const char *address;      /* The connection's remote address. */
     struct jwt *presented;    /* the user JWT that the server has verified, or NULL */
     bool proxied;
-    bool needs_proxy; /* its configured user does, whatever the service says */
+    bool needs_proxy; /* The configured user requires a proxy, whatever the service replies. */
     int64_t now;
     uint64_t seed; /* random */
 };
 
-/* [job] Opens and reads it. */
+/* [job] Decrypts and parses the response. A failure is recorded in a->reason. */
 void callout_read(struct callout_answer *a, const struct callout_asked *asked,
                   const uint8_t own[CODEC_NKEY_KEY], slice body);
 
-/* [online] What it is worth. LOGIN_OK: as login_judge; LOGIN_UNKNOWN: `wanted` must be fetched first; else
- * reason says why. */
+/* [online] Validates the response and decides the login. LOGIN_OK sets the outputs as login_judge does.
+ * LOGIN_UNKNOWN means that the account named in `wanted` must be fetched first. For other results, a->reason
+ * has the cause. */
 enum login_verdict callout_judge(struct callout_answer *a, const struct callout_asked *asked,
                                  const struct accounts *t, struct login *out, struct account **account,
                                  struct permissions **perms, char wanted[CODEC_NKEY_PUBLIC + 1]);

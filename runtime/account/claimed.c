@@ -26,7 +26,8 @@ static int64_t or_none(int64_t n)
     return n > 0 ? n : -1;
 }
 
-/* The tier of one replica is the one that a server by itself has. */
+/* Returns the account's JetStream limits. With tiered limits these are the R1 tier's, which a standalone
+ * server uses. */
 static const struct claim_jetstream *jetstream_of(const struct claim_account_limits *l)
 {
     static const struct claim_jetstream none = {.memory = 0};
@@ -39,7 +40,7 @@ static const struct claim_jetstream *jetstream_of(const struct claim_account_lim
     return &none;
 }
 
-/* Some tier may be enough. */
+/* JetStream is enabled if the plain limits or any tier allow memory or disk. */
 static bool has_jetstream(const struct claim_account_limits *l)
 {
     bool has = l->jetstream.memory != 0 || l->jetstream.disk != 0;
@@ -154,7 +155,8 @@ static bool is_activated(struct claimed_world *w, const struct jwt *importer, si
 
 /* ---- imports ---- */
 
-/* `to` is old: of a stream it is put before the subject, of a service it is the exporter's subject. */
+/* Converts one import. The deprecated field im->to is a prefix for a stream import, and the exporter's
+ * subject for a service import. */
 static void take_import(const struct claim_import *im, struct import_config *to)
 {
     bool service = im->type == CLAIM_SERVICE;
@@ -202,7 +204,7 @@ static bool take_mapping(struct claimed_world *w, const struct claim_mapping *m,
     return list != NULL;
 }
 
-/* Those that make no sense are left out: the others are none the worse. */
+/* Converts the mappings and skips the invalid ones. Returns false on allocation failure. */
 static bool take_mappings(struct claimed_world *w, const struct account_claims *a, struct account_config *out)
 {
     char err[MAPPING_ERROR_MAX];
@@ -268,7 +270,7 @@ static struct permission_list list_of(const struct codec_json_strings *texts, st
     return (struct permission_list){items, texts->count};
 }
 
-/* An empty allow list that was written down allows nothing, but only when there is another rule, too. */
+/* An explicit empty allow list allows nothing, but only if there is a deny rule too. */
 static struct permission_rules rules_of(const struct claim_rules *r, struct permission_entry **room)
 {
     bool any = r->allow.count + r->deny.count > 0;

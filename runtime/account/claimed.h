@@ -1,7 +1,7 @@
-/* claimed.h: accounts and permissions as tokens describe them, in the form that configuration has.
+/* claimed.h: converts the accounts and permissions of JWTs to the structs that the configuration uses.
  *
  * So one table of accounts (accounts.h) serves both. The functions are pure.
- * Results lie in the arena or in the tokens, which must stay as long.
+ * Results point into the arena or into the JWTs, which must outlive them.
  * Facts: docs/spec/accounts-auth.md, 4.2 to 4.6, 16.1 and 17.4. */
 #ifndef ACCOUNT_CLAIMED_H
 #define ACCOUNT_CLAIMED_H
@@ -11,23 +11,27 @@
 #include "identity/jwt.h"
 
 struct claimed_world {
-    /* The token of an account, or NULL; good as long as the arena. */
+    /* Returns the JWT of an account, or NULL. The JWT stays valid as long as the arena. */
     const struct jwt *(*find)(void *ctx, slice account);
     void *ctx;
-    int64_t now;  /* Unix seconds */
-    int64_t next; /* out: the second after which an activation has run out; 0: none will */
+    int64_t now; /* Unix seconds */
+    /* Output: the next Unix second at which an activation or an account changes its validity, or 0 for
+     * never. */
+    int64_t next;
     struct arena *arena;
 };
 
-/* false when out of memory. What an import lacks to be permitted is left to the table: it has no effect. */
+/* Converts an account JWT to *out. Returns false on allocation failure. An import that is not permitted is
+ * kept here; the table of accounts gives it no effect. */
 bool claimed_account(struct claimed_world *w, struct jwt *t, struct account_config *out);
 
-/* Do its mappings make sense? Else the reason, in err. */
+/* Returns whether all mappings of the account JWT are valid. If not, `err` receives the reason. */
 bool claimed_mappings_check(const struct jwt *t, char err[MAPPING_ERROR_MAX]);
 
-/* The rules of a token or template, compiled; *none: there are none, everything is allowed. NULL and !*none:
- * one of them makes no sense, or there is no memory. `seed` is random. With the auth callout service in the
- * same account nobody may ask that one. */
+/* Compiles the permissions of a JWT or a scope template. Returns NULL and sets *none if there are no rules,
+ * so that everything is allowed. NULL without *none means an invalid rule or an allocation failure. `seed` is
+ * random. `with_service` says that the account hosts an auth callout service; publishing to CALLOUT_SUBJECT
+ * is then denied. */
 struct permissions *claimed_permissions(const struct claim_permissions *p, bool with_service, uint64_t seed,
                                         bool *none);
 /* Marks new permissions, which may be NULL, if the user JWT has GRANTS_TAG. */

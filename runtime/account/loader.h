@@ -16,14 +16,15 @@
 #include "net/loop.h"
 #include <midge/nkeys.h>
 
-/* A request to load one account. The caller owns the memory and keeps it until the task has run. */
+/* A request to load one account's JWT. The caller owns the memory and keeps it until the task has run. */
 struct account_load_request {
     struct net_task task; /* first */
     struct net_loop *loop;
-    bool background;                   /* nobody waits for it: logins go first */
+    /* No client waits for this request, so requests for logins go first. */
+    bool background;
     bool found;                        /* the outcome */
     bool busy;                         /* it was not found because of overload, so the client should retry */
-    struct account_load_request *next; /* private, as what follows */
+    struct account_load_request *next; /* This field and the following ones are private. */
     void *owner;
     void (*done)(struct net_task *task, struct net_loop *loop);
     char account[CODEC_NKEY_PUBLIC + 1];

@@ -13,8 +13,10 @@ struct judge {
     const struct login_ask *ask;
     const struct accounts *table;
     const struct jwt *user, *account;
-    const struct jwt *account_before;       /* by which this JWT was last judged; NULL: it is new */
-    const struct claim_signer *signer;      /* NULL: the account itself */
+    /* The account JWT against which the user was last checked, or NULL for a new login. */
+    const struct jwt *account_before;
+    /* The signing key that issued the user JWT, or NULL for the account's own key. */
+    const struct claim_signer *signer;
     const struct claim_user_limits *limits; /* the user's, or those of its scope */
     char *note;
     bool called_out;
@@ -68,7 +70,8 @@ static enum login_verdict find_account(struct judge *j)
                                                 : refuse(j, "Account JWT not signed by trusted operator");
 }
 
-/* A strict operator lets the account's own key sign nobody. */
+/* Finds the key that issued the user JWT, and applies its scope. A strict operator does not accept users
+ * signed by the account's own key. */
 static enum login_verdict find_signer(struct judge *j)
 {
     const struct account_claims *a = &j->account->account;
@@ -129,7 +132,7 @@ static enum login_verdict check_place(const struct judge *j, struct login *out)
     return LOGIN_OK;
 }
 
-/* Who has no rules of its own has those that the account gives to such. */
+/* Compiles the user's permissions. A user without rules gets the account's default permissions. */
 static enum login_verdict make_permissions(const struct judge *j, struct permissions **perms)
 {
     char err[SCOPE_ERROR_MAX];
@@ -148,7 +151,7 @@ static enum login_verdict make_permissions(const struct judge *j, struct permiss
     return *perms != NULL || none ? LOGIN_OK : refuse(j, "User JWT generated invalid permissions");
 }
 
-/* ---- who is in already ---- */
+/* ---- existing logins ---- */
 
 const struct claim_signer *login_signer(const struct jwt *account, slice key)
 {
@@ -159,7 +162,8 @@ const struct claim_signer *login_signer(const struct jwt *account, slice key)
     return NULL;
 }
 
-/* A signing key that was taken back, or means something else now, ends what it has let in. */
+/* Returns whether the user's signing key was removed or has changed its scope since the last check. That ends
+ * the login. */
 static bool has_lost_signer(const struct judge *j)
 {
     const struct jwt *before = j->account_before;

@@ -1,8 +1,8 @@
-/* login.h: may who brings this user token come in, and as what? (docs/spec/accounts-auth.md, 6.6
- * to 6.9, 16.2)
+/* login.h: decides whether a user JWT may log in, and with which account, permissions and limits
+ * (docs/spec/accounts-auth.md, 6.6 to 6.9, 16.2)
  *
- * The token's own signature and the nonce have been checked before, in a job (auth.h); this is what depends
- * on the accounts as they are now. It is asked again whenever the token of the account has changed. */
+ * The JWT's own signature and the nonce have been checked before, in a job (auth.h); this module makes the
+ * checks that depend on the current accounts. They are repeated whenever the account's JWT changes. */
 #ifndef ACCOUNT_LOGIN_H
 #define ACCOUNT_LOGIN_H
 
@@ -10,13 +10,13 @@
 
 enum { LOGIN_NOTE_MAX = 512 };
 
-/* Who was let in by a token. Holds references; start with {0}. */
+/* The result of a login with a JWT. It holds references; initialize it with {0}. */
 struct login {
-    struct jwt *user, *account;     /* the claims by which it was judged */
-    int64_t subscriptions, payload; /* of the connection; -1: no limit */
+    struct jwt *user, *account;     /* The JWTs against which the login was checked. */
+    int64_t subscriptions, payload; /* The connection's limits; -1 means no limit. */
     int64_t expires;                /* Unix seconds; 0: never */
-    bool account_expires;           /* it is the account's time that ends first */
-    bool called_out;                /* an auth callout service gave it the token */
+    bool account_expires;           /* `expires` comes from the account's JWT, not the user's. */
+    bool called_out;                /* An auth callout service issued the user JWT. */
     bool bearer; /* by its own claims or by its signing key's scope, the JWT alone is enough to log in */
     /* The JWT that a user of an account's auth callout presented, and the claims by which it was judged, or
      * NULL. The login lasts only while both JWTs are valid. */
@@ -28,13 +28,14 @@ struct login {
 
 struct login_ask {
     struct jwt *user;
-    const char *unproven;       /* NULL: it has signed the nonce; else why that does not count */
+    /* NULL if the client has signed the nonce; otherwise the reason why the signature is not accepted. */
+    const char *unproven;
     unsigned connection_type;   /* one of ACCOUNT_CONN_* */
-    const char *address;        /* that it comes from */
+    const char *address;        /* The client's remote address. */
     bool proxied;               /* through a trusted proxy */
     int64_t now;                /* Unix seconds */
     uint64_t seed;              /* random */
-    const struct login *before; /* it is in already; NULL: it is new */
+    const struct login *before; /* The existing login that is being checked again, or NULL for a new login. */
     bool called_out;            /* an auth callout service issued the JWT: the user need not sign the nonce */
     struct jwt *presented;      /* with called_out: the JWT that the user has presented and proven, or NULL */
 };
@@ -45,14 +46,15 @@ enum login_verdict {
     LOGIN_REFUSED,
     LOGIN_NO_PROXY,
     LOGIN_REVOKED,
-    LOGIN_SIGNER, /* of before: its signing key has gone or changed its scope */
+    LOGIN_SIGNER, /* The signing key of the existing login (`before`) was removed or has changed its scope. */
 };
 
-/* The account that the token belongs to. */
+/* Returns the public key of the account that the user JWT belongs to. */
 slice login_account(const struct jwt *user);
 
-/* [online] `note` says which check refused; never a secret. LOGIN_OK: *account is from the table, *perms
- * (NULL: everything allowed) and *out are the caller's. */
+/* [online] Decides the login. On a refusal, `note` names the failed check and never contains a secret. On
+ * LOGIN_OK, *account belongs to the table, and the caller owns *out and *perms (NULL if everything is
+ * allowed). */
 enum login_verdict login_judge(const struct login_ask *ask, const struct accounts *t, struct login *out,
                                struct account **account, struct permissions **perms,
                                char note[LOGIN_NOTE_MAX]);
@@ -62,7 +64,8 @@ enum login_verdict login_judge(const struct login_ask *ask, const struct account
 void login_take_callout_limits(struct login *l, const struct claim_user_limits *limits);
 void login_drop(struct login *l);
 
-/* ACCOUNT_CONN_* of names in any letter case; unknown ones are passed over: 0 when there is no other. */
+/* Returns the ACCOUNT_CONN_* bits for the names, in any letter case. An empty list gives all types. Unknown
+ * names are skipped, so a list of only unknown names gives 0. */
 unsigned login_connection_types(const struct codec_json_strings *names);
 /* Returns the account's signing key of that name, or NULL. */
 const struct claim_signer *login_signer(const struct jwt *account, slice key);

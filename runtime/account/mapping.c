@@ -9,12 +9,13 @@
 
 struct destination {
     struct transform *transform;
-    int up_to; /* taken for chances below this, from the one before on */
+    /* The cumulative weight. A random percentage selects the first destination whose `up_to` is above it. */
+    int up_to;
 };
 
 struct mapping {
     slice source;
-    struct destination *to; /* by rising weight, as the Go server asks them */
+    struct destination *to; /* Sorted by rising weight, the order in which the Go server tries them. */
     size_t count;
 };
 
@@ -40,7 +41,7 @@ static bool is_listed(const struct mapping_config *m, size_t before, slice subje
     return false;
 }
 
-/* Of the destinations up to `last` that are for the same cluster. */
+/* Returns the total weight of the destinations up to index `last` that have the same cluster as that one. */
 static int weight_with(const struct mapping_config *m, size_t last)
 {
     int sum = 0;
@@ -81,7 +82,7 @@ static int by_weight(const void *a, const void *b)
     return ((const struct destination *)a)->up_to - ((const struct destination *)b)->up_to;
 }
 
-/* What the weights leave goes on to the source. */
+/* Returns a transform that maps the source to itself, for the weight that the destinations leave over. */
 static struct transform *to_itself(slice source, char *err, size_t err_size)
 {
     size_t room = source.len * 12; /* a `*` becomes `$` and a number */
@@ -145,7 +146,8 @@ static void clear(struct mapping *m)
     *m = (struct mapping){0};
 }
 
-/* The place of a mapping in the list: that of one with the same source, or the end. */
+/* Returns the slot for a mapping: the cleared slot of an earlier mapping with the same source, or a new one
+ * at the end. */
 static struct mapping *place(struct account_mappings *all, slice source)
 {
     for (size_t i = 0; i < all->count; i++) {
@@ -189,7 +191,7 @@ void account_mappings_free(struct account_mappings *all)
     free(all);
 }
 
-/* ---- asking ---- */
+/* ---- lookups ---- */
 
 slice account_mappings_source(const struct account_mappings *all, size_t i)
 {

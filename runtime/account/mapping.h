@@ -1,13 +1,15 @@
-/* mapping.h: where an account sends what is published to a subject.
+/* mapping.h: the subject mappings of an account.
  *
  * Each mapping has a source pattern and destinations (interest/transform.h) with weights in percent; the
- * first one in the order of the file whose source matches is taken, and in it one destination by chance. What
- * the weights leave to 100 goes where it was meant to; but when the source itself stands among the
- * destinations, it is lost: that is how loss is simulated. Destinations for a cluster take the place of the
- * others on its servers.
+ * first one in the order of the file whose source matches is taken, and in it one destination by chance. If
+ * the weights total less than 100, the remaining messages keep their subject. But if the source itself is
+ * listed as a destination, they are dropped, which simulates loss. Destinations for a cluster take the place
+ * of the others on its servers.
  *
- * Applied to what clients and leaf nodes publish, before permissions are asked, and to requests that come in
- * from other accounts; to nothing from routes and gateways. Immutable: any thread may ask. */
+ * Applied to what clients and leaf nodes publish, before permissions are checked, and to requests that come
+ * in from other accounts; to nothing from routes and gateways. Immutable: any thread may read them.
+ *
+ * Tests: test_mapping */
 #ifndef ACCOUNT_MAPPING_H
 #define ACCOUNT_MAPPING_H
 
@@ -27,18 +29,18 @@ struct mapping_config {
 
 enum { MAPPING_ERROR_MAX = 640 };
 
-/* Is that one right? The text of the Go server in err when not. */
+/* Returns whether the mapping is valid. If not, `err` receives the Go server's error text. */
 bool mapping_check(const struct mapping_config *m, char *err, size_t err_size);
 
 struct account_mappings;
 
-/* `cluster` is the server's, empty when it has none. Of two with the same source the later one counts, at the
- * place of the earlier. NULL with a text on failure. */
+/* Compiles the mappings. `cluster` is the server's cluster name, or empty. A mapping replaces an earlier one
+ * with the same source, and takes its position. Returns NULL on failure, with the reason in `err`. */
 struct account_mappings *account_mappings_new(const struct mapping_config *list, size_t count, slice cluster,
                                               char *err, size_t err_size);
 void account_mappings_free(struct account_mappings *m); /* NULL is fine */
 
-/* The pattern that the i-th mapping is for; empty behind the last. NULL is fine. */
+/* Returns the source pattern of the i-th mapping, or an empty slice after the last. `m` may be NULL. */
 slice account_mappings_source(const struct account_mappings *m, size_t i);
 
 enum mapping_result {

@@ -29,7 +29,9 @@ void principal_set_permissions(struct principal *p, struct outbox *o, struct per
         atomic_store(&p->withheld_logged, 0);
     outbox_lock(o);
     p->perms = perms;
-    if (!permissions_tracks_replies(perms)) /* Otherwise the requests that it holds may still be answered. */
+    /* If the new permissions allow responses too, the connection may still reply to the requests that it has
+     * received. */
+    if (!permissions_tracks_replies(perms))
         permissions_replies_free(&p->replies);
     outbox_unlock(o);
     permissions_unref(old);
@@ -50,7 +52,7 @@ bool principal_may_respond(struct principal *p, struct outbox *o, slice subject,
 
 /* ---- limits ---- */
 
-/* The smaller of two limits, of which a negative one is none. */
+/* Returns the smaller of two limits. A negative value means no limit. */
 static int64_t tighter(int64_t a, int64_t b)
 {
     return a < 0 || (b >= 0 && b < a) ? b : a;
@@ -85,20 +87,21 @@ bool principal_set_rate(struct principal *p, struct net_conn *c, const struct ac
     const struct rate_limit *fallback = accounts_default_rate(t);
     struct principal_user u = {.name = SLICE_EMPTY};
     if (login != NULL) {
-        /* An auth callout service issues a JWT for each connection, and only the name says who it is. */
+        /* An auth callout service issues a JWT for each connection, so only the name identifies the user. */
         u.name = login->called_out ? login->user->name : login->user->subject;
         rate_tags_read(&login->user->tags, &u.rate); /* check_jwt has refused unreadable tags */
     } else if (user != NULL && !accounts_is_hidden_user(t, user->name)) {
         u = *user;
     }
-    /* Logins time out while the replies of a callout service wait. */
+    /* The default limit does not apply to an auth callout service, because logins would time out while its
+     * replies wait. */
     bool serves_logins = (login == NULL || !login->called_out) && callout_is_service(t, p->account, u.name);
     if (!account.given && !serves_logins && p->account != accounts_system(t) &&
         rate_limit_applies(fallback)) {
         if (!u.rate.given)
             u.rate = *fallback;
         else if (accounts_trust(t) !=
-                 NULL) /* a tenant signs its users' tags, and must not lift the default */
+                 NULL) /* An account signs its own users' tags, so a tag must not raise the default limit. */
             u.rate = rate_limit_within(&u.rate, fallback);
     }
     bool changed;
@@ -138,7 +141,8 @@ static bool is_ack(slice subject)
 
 bool principal_take_free_ack(struct principal *p, struct outbox *o, slice subject, slice reply, uint32_t size)
 {
-    /* With an ack's subject as its reply subject, the message would earn its receiver further free ones. */
+    /* A message whose reply subject is an ack subject is not free, because it would give its receiver more
+     * free acks. */
     if (size > PRINCIPAL_ACK_BYTES || !is_ack(reply_prefix_strip(subject)) ||
         is_ack(reply_prefix_strip(reply)) || rate_gate_is_holding(p->rate))
         return false;
@@ -204,7 +208,7 @@ static void on_last_second(void *ctx)
 static bool arm(struct principal_login *l, struct net_loop *loop, struct env *env)
 {
     if (l->login.expires == 0 || l->login.expires > INT64_MAX / (2 * NS_PER_SECOND))
-        return true; /* never, or not in the lifetime of this process */
+        return true; /* The login never expires, or not in the lifetime of this process. */
     int64_t left = l->login.expires * NS_PER_SECOND - env_wall_ns(env);
     l->ends_at = loop->now + (left > 0 ? left : 0);
     return net_arm(loop, &l->expiry, left > NS_PER_SECOND ? l->ends_at - NS_PER_SECOND : loop->now,
@@ -251,7 +255,7 @@ static enum principal_review review(const struct principal *p, const struct acco
 {
     const struct login *login = principal_login(p);
     if (accounts_distrusts(t, claim->proxy))
-        return PRINCIPAL_AUTHENTICATE; /* which refuses it and names the reason */
+        return PRINCIPAL_AUTHENTICATE; /* The authentication refuses the connection and names the reason. */
     if (principal_oidc_login(p) != NULL)
         return PRINCIPAL_AUTHENTICATE; /* Its user is in no table. */
     if (accounts_trust(t) != NULL)

@@ -14,7 +14,9 @@
 #include "net/conn.h"
 
 struct principal {
-    struct account *account;   /* bound by the connection (account_bind); NULL: not yet, or no more */
+    /* The account that the connection is bound to (account_bind), or NULL before the login and after
+     * unbinding. */
+    struct account *account;
     struct permissions *perms; /* a reference; NULL: everything is allowed */
     struct permissions_cache *publish_cache;
     struct permissions_replies replies; /* the reply subjects that allow_responses has opened */
@@ -22,11 +24,12 @@ struct principal {
     struct rate_gate *rate;             /* NULL: no rate limit applies */
     uint64_t judged_by;                 /* the generation of the accounts that it was last checked against */
     uint32_t max_payload;               /* bytes; UINT32_MAX: no limit */
-    uint32_t free_acks; /* acks that may pass the rate limits; under the outbox lock, as is the next */
-    bool limited;       /* it has `rate` */
+    /* The number of acks that may bypass the rate limits. The outbox lock guards this field and `limited`. */
+    uint32_t free_acks;
+    bool limited;                /* True if `rate` is set. */
     atomic_uint withheld_logged; /* delivery/withheld.h */
-    uint32_t max_subs;           /* 0: no limit, unless ... */
-    bool no_subs;                /* ... its JWT or its account's allows no subscription at all */
+    uint32_t max_subs;           /* The subscription limit. 0 means no limit, unless `no_subs` is set. */
+    bool no_subs;                /* The user's or the account's JWT allows no subscription at all. */
 };
 
 /* ---- permissions ---- */
@@ -96,7 +99,8 @@ bool principal_finish_input(struct principal *p, struct net_conn *c);
 
 /* ---- the JWT and its expiry ---- */
 
-/* `account`: it is the account's JWT that has expired, not the user's. */
+/* Called when the login expires. `account` is true if the account's JWT has expired, and false for the
+ * user's. */
 typedef void (*principal_expired_fn)(void *ctx, bool account);
 
 /* Takes over the login, in place of the one before, and calls `expired` on the loop when its time is over. In
@@ -105,9 +109,10 @@ typedef void (*principal_expired_fn)(void *ctx, bool account);
 bool principal_begin_login(struct principal *p, struct net_conn *c, struct env *env, struct login *login,
                            principal_expired_fn expired, void *ctx);
 void principal_end_login(struct principal *p, struct net_loop *loop);
-/* NULL: it logged in without a JWT. */
+/* Returns the login, or NULL if the connection logged in without a JWT. */
 const struct login *principal_login(const struct principal *p);
-/* NULL: it logged in without an OIDC token. Such a user is an ordinary one, except that its login expires. */
+/* Returns the login, or NULL if the connection logged in without an OIDC token. An OIDC user is an ordinary
+ * user, except that its login expires. */
 const struct login *principal_oidc_login(const struct principal *p);
 
 /* ---- after a reload, a JWT update or a revocation ---- */
@@ -119,7 +124,7 @@ enum principal_review {
     PRINCIPAL_GONE,         /* its user, its account or its auth callout service has gone: close it */
 };
 
-/* What the connection said at its login. */
+/* The identity that the connection presented at its login. */
 struct principal_claim {
     slice user, nkey;  /* both empty: it named no user of the table */
     const char *proxy; /* the trusted proxy that it came through; NULL or empty: none */

@@ -1,7 +1,8 @@
-/* proxies.h: the keys of proxies that vouch for who comes through them (docs/spec/accounts-auth.md, section
- * 9).
+/* proxies.h: the public keys of trusted proxies, which vouch for the connections that they forward
+ * (docs/spec/accounts-auth.md, section 9).
  *
- * A set never changes. It is counted: a check that runs as a job keeps the one that it began with. */
+ * A set never changes. It is reference-counted, so a check that runs as a job keeps the set that it began
+ * with. */
 #ifndef ACCOUNT_PROXIES_H
 #define ACCOUNT_PROXIES_H
 
@@ -11,15 +12,16 @@
 
 struct proxies;
 
-/* Of public nkeys of any kind; those that are none are left out. NULL when out of memory. */
+/* Returns a set of public nkeys of any kind, or NULL on allocation failure. Invalid keys are skipped. */
 struct proxies *proxies_new(const slice *keys, size_t count);
 struct proxies *proxies_ref(struct proxies *p);
 void proxies_unref(struct proxies *p); /* NULL is fine */
 
 size_t proxies_count(const struct proxies *p);
-/* Is it one of them? */
+/* Returns whether the key is in the set. */
 bool proxies_has(const struct proxies *p, const char *key);
-/* The first key that has signed the message, as text; NULL: none. 0.1 ms a key: run it as a job. */
+/* Returns the text of the first key that verifies the signature, or NULL. This takes 0.1 ms for each key, so
+ * run it as a job. */
 const char *proxies_signer(const struct proxies *p, slice message, const uint8_t sig[64]);
 
 #endif

@@ -29,7 +29,7 @@ struct rate_gate {
     struct rate_limit limits[LEVELS];
     int64_t burst_ns[LEVELS];
     unsigned reserved; /* the levels at which the waiting message has reserved its share */
-    uint32_t size;     /* of that message */
+    uint32_t size;     /* The size of the waiting message. */
     bool draining, lifted, early;
     int64_t credit_ns;
     int64_t held_until;
@@ -48,7 +48,7 @@ static int64_t burst_ns(const struct rate_limit *l)
     return ns >= (double)BURST_MAX_NS ? BURST_MAX_NS : ns < (double)BURST_MIN_NS ? BURST_MIN_NS : (int64_t)ns;
 }
 
-/* Returns the smaller of two rates, of which 0 is none. */
+/* Returns the smaller of two rates. 0 means no limit. */
 static int64_t slower(int64_t a, int64_t b)
 {
     return a == 0 || (b > 0 && b < a) ? b : a;

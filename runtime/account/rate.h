@@ -9,7 +9,9 @@
  * the burst passes after its wait, and a user that waits for its own limit takes nothing from its account.
  *
  * Threads: a gate belongs to its connection's loop. Any loop may use an account's buckets, under their lock.
- * Lifetime: a gate must be freed before its connection unbinds from the account. Times are monotonic ns. */
+ * Lifetime: a gate must be freed before its connection unbinds from the account. Times are monotonic ns.
+ *
+ * Tests: test_rate_limits */
 #ifndef ACCOUNT_RATE_H
 #define ACCOUNT_RATE_H
 
@@ -23,7 +25,8 @@ struct rate_limit rate_limit_within(const struct rate_limit *own, const struct r
 /* The state of one limit. The two elements count messages and bytes. */
 struct rate_bucket {
     int64_t used_until[2];
-    uint64_t carry[2]; /* what the division into nanoseconds has left over */
+    /* The remainders of the conversion to nanoseconds, carried over to the next message. */
+    uint64_t carry[2];
 };
 
 /* An account's buckets. All zeroes but for users.seed is the empty state. */
@@ -35,7 +38,9 @@ struct rate_buckets {
     unsigned draining;               /* the gates for which rate_gate_begin_draining has succeeded */
     _Atomic uint64_t waits, wait_ns; /* the sums of all gates, for monitoring */
     atomic_bool lifted;
-    _Atomic uint64_t passed; /* the messages of gates that had waited, since the limits were lifted */
+    /* The number of messages that have passed since the limits were lifted, counting only gates that ever
+     * waited. */
+    _Atomic uint64_t passed;
 };
 
 void rate_buckets_free(struct rate_buckets *b);
@@ -47,7 +52,7 @@ uint64_t rate_buckets_lift(struct rate_buckets *b);
 struct rate_view {
     struct rate_limit user, account;
     uint64_t waits;  /* how often a message had to wait */
-    int64_t wait_ns; /* for how long in all */
+    int64_t wait_ns; /* The total time of those waits. */
 };
 
 struct rate_gate;
@@ -58,7 +63,7 @@ struct rate_gate;
 bool rate_gate_set(struct rate_gate **gate, struct rate_buckets *b, slice user,
                    const struct rate_limit *user_limit, const struct rate_limit *account_limit, int64_t now,
                    bool *changed);
-/* Frees the gate, and returns what a waiting message has reserved. NULL is allowed. */
+/* Frees the gate, and refunds the reservation of a waiting message. NULL is allowed. */
 void rate_gate_free(struct rate_gate *g);
 
 /* Returns 0 if a message of `size` bytes may pass now. Otherwise returns the time at which the caller must
@@ -70,8 +75,8 @@ void rate_gate_charge(struct rate_gate *g, uint32_t size, int64_t now);
 /* Returns whether a message would now have to wait for more than a minute. */
 bool rate_gate_is_overdrawn(struct rate_gate *g, int64_t now);
 
-/* Counts the gate as that of a connection whose peer has closed. Returns false if the account has
- * RATE_DRAINING_MAX of those. */
+/* Counts the gate as draining: its connection's peer has closed. Returns false if the account already has
+ * RATE_DRAINING_MAX draining gates. */
 enum { RATE_DRAINING_MAX = 256 };
 bool rate_gate_begin_draining(struct rate_gate *g);
 

@@ -1,4 +1,4 @@
-/* reply_prefix.h: finds the subject behind the prefixes with which gateways route replies.
+/* reply_prefix.h: finds the subject after the prefixes with which gateways route replies.
  *
  * A server removes such a prefix when the reply has reached its cluster, and publishes on the rest. Every
  * permission is therefore checked against the rest (docs/internals/prefixes.md). Any thread may call this. */

@@ -1,4 +1,4 @@
-/* What stands in a table of sharing: asked, counted, freed. share_build.c makes it. */
+/* Lookups in the table of exports and imports, and its reference counting. share_build.c builds the table. */
 #include "account/share.h"
 
 #include "account/account.h"
@@ -43,7 +43,8 @@ bool share_permits(const struct share *exporter, bool service, slice subject, sl
                 : covering(exporter->stream_exports, exporter->stream_export_count, subject);
     if (e == NULL || e->closed)
         return false;
-    if (e->token_position > 0) /* the exported wildcard itself has no name there */
+    /* The exported pattern itself is refused, because it has a wildcard in place of the importer's name. */
+    if (e->token_position > 0)
         return has_token(subject, e->token_position, importer);
     if (e->activation)
         return activated;
@@ -58,7 +59,8 @@ static bool same_transform(const struct transform *a, const struct transform *b)
 {
     if (a == NULL || b == NULL)
         return a == b;
-    return slice_eq(transform_destination(a), transform_destination(b)); /* the source is the subject */
+    /* The caller compares the transforms' sources, which are the imports' subjects. */
+    return slice_eq(transform_destination(a), transform_destination(b));
 }
 
 bool stream_import_equal(const struct stream_import *a, const struct stream_import *b)

@@ -1,15 +1,18 @@
-/* share.h: what accounts give to each other.
+/* share.h: the exports and imports between accounts.
  *
- * An account exports subjects: as a stream, whose messages others may receive, or as a service, whom others
- * may ask. Who imports one of them sees it under a subject of its own. All of it is worked out once, from the
- * configuration, into a `struct sharing`: one `struct share` for each account, with pointers from import to
- * export. It belongs to the table of accounts (accounts.h) and is replaced as a whole with it.
+ * An account exports subjects: as a stream, whose messages others may receive, or as a service, to which
+ * others may send requests. An importing account sees the export under a subject of its own. All exports and
+ * imports are resolved once, from the configuration, into a `struct sharing`: one `struct share` for each
+ * account, with pointers from import to export. It belongs to the table of accounts (accounts.h) and is
+ * replaced as a whole with it.
  *
  * Immutable once published: any thread that is online in its epoch may read the share of an account
- * (account_share in account.h). Only stream imports live longer than their table, by reference count, for
- * subscriptions follow them; a later table takes over those that did not change.
+ * (account_share in account.h). Only stream imports live longer than their table, by reference count, because
+ * subscriptions refer to them; a later table takes over those that did not change.
  *
- * Facts: docs/spec/accounts-auth.md, sections 17 and 22.4. */
+ * Facts: docs/spec/accounts-auth.md, sections 17 and 22.4.
+ *
+ * Tests: test_share, test_imports, test_share_sim */
 #ifndef ACCOUNT_SHARE_H
 #define ACCOUNT_SHARE_H
 
@@ -22,11 +25,11 @@ struct account;
 struct account_config;
 struct transform;
 
-#define SHARE_THRESHOLD_NS (120 * NS_PER_SECOND) /* default time for an answer */
+#define SHARE_THRESHOLD_NS (120 * NS_PER_SECOND) /* the default response threshold */
 
 enum share_response {
-    SHARE_SINGLETON, /* one answer */
-    SHARE_STREAM,    /* many, until an empty one */
+    SHARE_SINGLETON, /* One response. */
+    SHARE_STREAM,    /* Many responses, ended by an empty one. */
     SHARE_CHUNKED,
 };
 
@@ -35,26 +38,27 @@ enum share_response {
 struct export_config {
     bool service;
     slice subject;
-    const slice *accounts; /* who may import it; none: everybody */
+    const slice *accounts; /* The accounts that may import it. An empty list makes the export public. */
     size_t account_count;
-    int64_t token_position; /* from 1: the token there must be the importer's name; 0: none */
-    /* services */
+    /* The position, from 1, of the subject token that must be the importer's name, or 0. */
+    int64_t token_position;
+    /* The following fields apply to service exports. */
     enum share_response response;
     int64_t threshold; /* ns; 0: SHARE_THRESHOLD_NS */
-    bool latency;      /* measure: */
+    bool latency;      /* Measure the service's latency, with the next two settings. */
     slice latency_subject;
-    int latency_sampling; /* percent; 0: as trace headers say */
+    int latency_sampling; /* In percent. 0 lets the trace headers of each request decide. */
     bool allow_trace;
-    bool activation; /* only for imports that are activated */
+    bool activation; /* An import needs an activation JWT. */
 };
 
 struct import_config {
     bool service;
     slice account; /* the exporter */
-    slice subject; /* there */
-    slice to;      /* here; empty: the same */
-    slice prefix;  /* streams: instead of `to` */
-    bool share;    /* services: tell who asks */
+    slice subject; /* The subject in the exporting account. */
+    slice to;      /* The subject in the importing account. Empty means the same as `subject`. */
+    slice prefix;  /* For a stream import, a prefix that is used instead of `to`. */
+    bool share;    /* For a service import, share the requesting client's details with the exporter. */
     bool allow_trace;
     bool activated; /* the exporter has signed this import */
 };
@@ -63,7 +67,8 @@ struct import_config {
 
 struct share_export {
     slice subject;
-    const slice *approved; /* empty and no token position: public */
+    /* The accounts that may import it. With none and no token position, the export is public. */
+    const slice *approved;
     size_t approved_count;
     size_t token_position;
     enum share_response response;
@@ -73,7 +78,7 @@ struct share_export {
     int latency_sampling;
     bool allow_trace;
     bool activation;
-    bool closed; /* it makes no sense: nobody may import it */
+    bool closed; /* The export is invalid, so no account may import it. */
 };
 
 struct share;
@@ -82,10 +87,11 @@ struct share;
 struct service_import {
     const struct share *importer, *exporter;
     const struct share_export *export;
-    slice local;                 /* pattern */
-    slice subject;               /* the exporter's; a pattern when it is `same` or the transform makes it */
+    slice local; /* pattern */
+    /* The subject in the exporting account. It is a pattern if `same` is set or there is a transform. */
+    slice subject;
     struct transform *transform; /* from local subjects to the exporter's, or NULL */
-    bool same;                   /* the subject goes on as it is */
+    bool same;                   /* A request keeps its subject. */
     bool share;
 };
 
@@ -123,7 +129,7 @@ struct share {
 
 struct sharing {
     struct arena *arena;
-    struct share *shares; /* in the order of the accounts */
+    struct share *shares; /* One for each account, in the order of the configuration. */
     size_t count;
     bool released; /* private */
 };
@@ -131,38 +137,44 @@ struct sharing {
 struct sharing_config {
     const struct account_config *accounts;
     size_t count;
-    slice cluster;            /* of the server, for mappings; may be empty */
-    slice system;             /* one of the accounts; empty: none */
-    bool services;            /* let all accounts ask the system account about themselves (22.4) */
-    bool jetstream_elsewhere; /* ... and for JetStream */
+    slice cluster; /* The server's cluster name, for mappings; may be empty. */
+    slice system;  /* The name of the system account, or empty. */
+    /* Let every account import the system account's services about itself (22.4). */
+    bool services;
+    bool jetstream_elsewhere; /* Let every account also import the JetStream API from the system account. */
     uint64_t seed;            /* random */
-    bool lenient;             /* what is wrong is left out, and the rest is made */
-    /* Told of every fault, in the Go server's words; unless lenient NULL is returned then. */
+    bool lenient;             /* Skip invalid entries and build the rest, instead of failing. */
+    /* Called for every error, with the Go server's text. Unless `lenient` is set, sharing_new then returns
+     * NULL. */
     void (*fault)(void *ctx, const char *text);
     void *ctx;
 };
 
 struct sharing *sharing_new(const struct sharing_config *cfg);
 
-/* [any] Give back the stream imports, which others may follow still. Then retire the table. */
+/* [any] Drops the table's references to its stream imports, which subscriptions may still use. The caller
+ * then retires the table. */
 void sharing_release(struct sharing *s, struct epoch_reader *r);
 
-/* When nobody can see it any more; one that was never published need not have been released. */
+/* Frees the table when no thread can see it any more. A table that was never published needs no
+ * sharing_release. */
 void sharing_free(struct sharing *s);
 
-/* May that account import the subject? The exact export decides, or else the first that covers it. */
+/* Returns whether account `importer` may import the subject. The export of exactly that subject decides, or
+ * else the first that covers it. */
 bool share_permits(const struct share *exporter, bool service, slice subject, slice importer, bool activated);
 
 /* The export of a service that covers the subject, or NULL. */
 const struct share_export *share_service(const struct share *exporter, slice subject);
 
-/* Do both make the same of the same subjects? (Whose they are is the caller's to compare.) */
+/* Returns whether both imports map the same subjects in the same way. The caller must compare their
+ * exporters. */
 bool stream_import_equal(const struct stream_import *a, const struct stream_import *b);
 
-/* Of one that nobody but the caller has ever seen. */
+/* Frees an import that was never visible to another thread. */
 void stream_import_free(struct stream_import *im);
 
-/* [any] One more who follows the import. */
+/* [any] Takes a reference to the import and returns it. */
 struct stream_import *stream_import_ref(struct stream_import *im);
 void stream_import_unref(struct stream_import *im, struct epoch_reader *r);
 

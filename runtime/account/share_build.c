@@ -1,6 +1,6 @@
-/* From what accounts say that they export and import to a table of sharing. In the Go server's order: the
- * exports of streams, then of services, the imports of streams, then of services; so an import finds every
- * export, and a cycle is told of the import that closes it. */
+/* Builds the table of exports and imports from the accounts' configuration. The order is the Go server's:
+ * stream exports, service exports, stream imports, service imports. So an import finds every export, and a
+ * cycle is reported for the import that closes it. */
 #include "account/accounts.h"
 #include "account/name_index_private.h"
 #include "account/share.h"
@@ -14,9 +14,9 @@
 
 enum {
     CYCLE_DEPTH_MAX = 1024, /* accounts that a search for cycles looks into */
-    SYSTEM_SERVICES = 5,    /* what each account may ask the system about itself */
+    SYSTEM_SERVICES = 5,    /* The number of services that each account may import from the system account. */
     SYSTEM_EXPORTS = 5,
-    SHOWN_MAX = 500, /* bytes of a name in a text */
+    SHOWN_MAX = 500, /* The most bytes of a name that an error text shows. */
 };
 
 struct builder {
@@ -24,7 +24,7 @@ struct builder {
     struct sharing *table;
     struct arena *arena;
     struct name_index names; /* of the accounts */
-    uint32_t *visited;       /* by account: the search that has been there */
+    uint32_t *visited;       /* For each account, the number of the last cycle search that visited it. */
     uint32_t search;
     size_t visited_count;
     bool failed;
@@ -59,7 +59,8 @@ static struct share *find(struct builder *b, slice name)
 
 /* ---- exports ---- */
 
-/* The names that exist, behind those that an export of the same subject has already. */
+/* Appends the configured importers to the export's approved accounts, and reports those that do not exist.
+ * Returns false on allocation failure. */
 static bool approve(struct builder *b, struct share_export *e, const struct export_config *c)
 {
     slice *names = arena_array(b->arena, e->approved_count + c->account_count, sizeof *names);
@@ -92,7 +93,8 @@ static bool is_star_at(slice subject, int64_t position)
     return false;
 }
 
-/* A second export of one subject adds to the first. */
+/* Returns the existing export of this subject, or a new slot. A second export of one subject adds to the
+ * first. */
 static struct share_export *export_place(struct share_export *list, size_t *count, slice subject)
 {
     for (size_t i = 0; i < *count; i++) {
@@ -106,7 +108,7 @@ static const char *latency_fault(const struct share *s, const struct share_expor
                                  const struct export_config *c)
 {
     if (!codec_subject_is_destination(c->latency_subject) || share_service(s, c->latency_subject) != NULL)
-        return "invalid publish subject"; /* results of a service are no service */
+        return "invalid publish subject"; /* The latency results must not go to an exported service. */
     return e->response != SHARE_SINGLETON ? "bad service response type" : NULL;
 }
 
@@ -166,8 +168,8 @@ static void visit(struct builder *b, const struct share *s)
     b->visited[s - b->table->shares] = b->search;
 }
 
-/* Each account is entered once for each import that leads to it; none twice, or it is a cycle. So the depth
- * is that of the accounts. */
+/* Follows the service imports that overlap `local`, starting in account `s`. Returns an error text if they
+ * lead back to a visited account or too many accounts were visited, and otherwise NULL. */
 static const char *service_cycle(struct builder *b, const struct share *s, slice local)
 {
     if (b->visited_count >= CYCLE_DEPTH_MAX)
@@ -226,14 +228,15 @@ static void begin_search(struct builder *b, const struct share *importer)
 
 /* ---- imports of streams ---- */
 
-/* What an import makes of subjects on its way. */
+/* The subject mapping of one import. */
 struct route {
-    slice from, to; /* patterns; to: as configured, with markers */
+    slice from, to; /* Both are patterns. `to` starts out as configured, with its wildcard markers. */
     struct transform *transform;
     bool same;
 };
 
-/* Patterns are mapped token by token; a literal is just called otherwise. */
+/* Creates the transform from r->from to r->to, and turns r->to into a plain pattern. A literal subject and an
+ * unchanged pattern need no transform. Returns false on failure. */
 static bool map_subjects(struct builder *b, struct route *r, char *err)
 {
     bool wild = codec_subject_has_wildcard(r->from);
@@ -361,7 +364,8 @@ static const char *service_fault(struct builder *b, const struct share *s, const
     return service_cycle(b, exporter, local);
 }
 
-/* The way of a request: it is made the way that subjects would come, and turned round. */
+/* Sets the subjects of a service import. The transform is built from the exporter's subject to the local one,
+ * and then reversed, because requests travel the other way. */
 static bool route_service(struct builder *b, struct service_import *im, slice subject, slice local, char *err)
 {
     struct route r = {.from = subject, .to = local};
@@ -378,7 +382,7 @@ static bool route_service(struct builder *b, struct service_import *im, slice su
     return true;
 }
 
-/* `share` and the subjects are right and permitted. */
+/* Adds a service import. The caller has checked that its subjects are valid and permitted. */
 static void add_service(struct builder *b, struct share *s, const struct share *exporter,
                         const struct import_config *c, slice local)
 {
@@ -422,7 +426,7 @@ static void import_service(struct builder *b, struct share *s, const struct impo
         add_service(b, s, exporter, c, local);
 }
 
-/* ---- what every account may ask the system account (22.4) ---- */
+/* ---- the system services that every account imports (22.4) ---- */
 
 #define JETSTREAM_API "$JS.API.>"
 
@@ -442,16 +446,16 @@ static void export_system(struct builder *b, struct share *system)
         {.service = true, .subject = {(const uint8_t *)JETSTREAM_API, sizeof JETSTREAM_API - 1}},
     };
     _Static_assert(sizeof exports / sizeof exports[0] == SYSTEM_EXPORTS, "make_room knows how many");
-    size_t count =
-        b->cfg->jetstream_elsewhere ? SYSTEM_EXPORTS : SYSTEM_EXPORTS - 1; /* the last is its API */
+    /* The last export is the JetStream API. */
+    size_t count = b->cfg->jetstream_elsewhere ? SYSTEM_EXPORTS : SYSTEM_EXPORTS - 1;
     for (size_t i = 0; i < count; i++) {
-        if (share_service(system, exports[i].subject) == NULL) /* configured ones go first */
+        if (share_service(system, exports[i].subject) == NULL) /* A configured export takes precedence. */
             add_export(b, system, &exports[i]);
     }
 }
 
-/* An account without JetStream may import another account's API. The server must then not answer as well,
- * that the account has none. */
+/* An account without JetStream may import another account's API. The system account must then not also reply
+ * that JetStream is not enabled. */
 static bool borrows_jetstream(const struct share *s, const struct account_config *c,
                               const struct share *system)
 {
@@ -496,7 +500,7 @@ static void import_system(struct builder *b, struct share *s, const struct accou
         add_service(b, s, system, &api, api.subject);
 }
 
-/* ---- the whole ---- */
+/* ---- building the table ---- */
 
 static bool make_room(struct builder *b, struct share *s, const struct account_config *c)
 {

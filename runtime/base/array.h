@@ -1,7 +1,9 @@
 /* array.h: makes room in an array that its owner keeps as a pointer and a capacity of type size_t.
  *
  * A NULL pointer with capacity 0 is an empty array, and the owner frees it with free(). The capacity at least
- * doubles, so appending takes constant time on average. Growth moves the items. An array has one owner. */
+ * doubles, so appending takes constant time on average. Growth moves the items. An array has one owner.
+ *
+ * Tests: test_array */
 #ifndef BASE_ARRAY_H
 #define BASE_ARRAY_H
 

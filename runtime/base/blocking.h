@@ -4,7 +4,9 @@
  * policy for its thread: a connection loop aborts the process in test builds, and a worker loop passes on the
  * output that it has gathered, so that no connection waits with it. Other threads have no policy.
  *
- * The policy is thread-local, and belongs to whoever installed it. It holds no state of a server. */
+ * The policy is thread-local, and belongs to whoever installed it. It holds no state of a server.
+ *
+ * Tests: test_blocking */
 #ifndef BASE_BLOCKING_H
 #define BASE_BLOCKING_H
 

@@ -8,7 +8,7 @@
 #define SCARCE_TICKS  60
 #define CLOSES_A_TICK 2048
 #define PAUSE_MS      2
-#define PAUSES_MAX    500 /* of all threads together */
+#define PAUSES_MAX    500 /* The limit on pauses, counted over all threads. */
 
 static const struct disk_ops budgeted_ops;
 
@@ -24,7 +24,8 @@ static struct lasting_file *file_of(struct disk_file *f)
 
 /* ---- descriptors ---- */
 
-/* NFS reports a failed write at the close. The file may be freed by then, so its hash finds it. */
+/* Records the error of a close, at which NFS reports a failed write. The file may have been freed by then, so
+ * it is looked up by its hash. */
 static void note_close_error(struct budgeted_disk *d, uint64_t hash, int rc)
 {
     pthread_mutex_lock(&d->lock);
@@ -71,8 +72,9 @@ static bool halve_budget(struct budgeted_disk *d)
     return closed > 0;
 }
 
-/* Returns true if a call has failed for lack of descriptors, and is worth repeating. Other threads hold some
- * only for an fsync, so it waits for them. After a wait in vain nobody waits until a call has succeeded. */
+/* Returns true if a call has failed for lack of descriptors and should be retried. It closes descriptors, or
+ * else pauses, because other threads hold some only during an fsync. After PAUSES_MAX pauses, no thread
+ * pauses again until a call has succeeded. */
 static bool made_room(struct budgeted_disk *d, int rc)
 {
     if (rc >= 0)
@@ -100,7 +102,8 @@ static int open_inner(struct disk *d, const char *path, int flags, struct disk_f
     return rc;
 }
 
-/* The fsync of a kept descriptor may have consumed an error that belongs to the caller's fsync. */
+/* If the fsync of a kept descriptor has consumed an error for this path, the file is opened as a lasting one,
+ * so that the caller's fsync reports that error. */
 static int budgeted_open(struct disk *d, const char *path, int flags, struct disk_file **out)
 {
     bool inherits = (flags & DISK_DIRECT) == 0 && kept_has_error(disk_of(d), path);
@@ -321,10 +324,12 @@ static void note_unlinked(struct budgeted_disk *d, const char *path)
 
 struct move {
     const char *from, *to;
-    struct lasting_file *first; /* of the moved files, which `moved` chains */
+    struct lasting_file *first; /* The head of the list of moved files, which is linked through `moved`. */
 };
 
-/* Without memory for its new path a file gets an empty one, and its writes and its next fsync fail. */
+/* A table_sweep callback. Returns true for a file that the rename does not affect. Any other file gets its
+ * new path and joins the move's list. On allocation failure it gets an empty path, so that its writes and its
+ * next fsync fail. */
 static bool stays(void *ctx, struct table_link *link)
 {
     struct move *m = ctx;
@@ -347,7 +352,8 @@ static bool stays(void *ctx, struct table_link *link)
     return false;
 }
 
-/* For a directory it visits all lasting files. Directories are seldom renamed. */
+/* Updates the paths of the lasting files after a rename. For a directory it visits all lasting files, but
+ * directories are seldom renamed. */
 static void note_moved(struct budgeted_disk *d, const char *from, const char *to)
 {
     struct move m = {from, to, NULL};
@@ -455,7 +461,7 @@ static int budgeted_space(struct disk *d, const char *path, uint64_t *free_bytes
     return disk_space(descriptors_inner(d), path, free_bytes, total_bytes);
 }
 
-/* Files that do not last are those of the inner disk. */
+/* The file operations serve only lasting files. Any other file belongs directly to the inner disk. */
 static const struct disk_ops budgeted_ops = {
     .open = budgeted_open,
     .close = lasting_close,

@@ -14,7 +14,9 @@
  * that are five minutes old. The next fsync of that path reports its error. Beyond the whole budget, a writer
  * syncs one itself, unless it is a loop (blocking.h).
  *
- * Any thread. Any call on a lasting file may also fail as disk_open does. */
+ * Any thread. Any call on a lasting file may also fail as disk_open does.
+ *
+ * Tests: test_descriptors */
 #ifndef BASE_DESCRIPTORS_H
 #define BASE_DESCRIPTORS_H
 
@@ -25,8 +27,8 @@ enum { DISK_DISPOSABLE = 1 << 8 };
 
 /* Returns NULL on allocation failure. `inner` must outlive the result. */
 struct disk *descriptors_new(struct disk *inner, size_t budget);
-/* Lets a call wait up to a second for a descriptor, and for the fsync of a kept one. Call it before other
- * threads use the disk. */
+/* Sets the function with which a call may sleep for up to a second until a descriptor is free, and lets a
+ * call wait for the fsync of a kept descriptor. Call it before other threads use the disk. */
 void descriptors_wait_with(struct disk *, void (*pause)(unsigned ms));
 /* All files must be closed. NULL is allowed. */
 void descriptors_free(struct disk *);
@@ -37,15 +39,16 @@ void descriptors_free(struct disk *);
 int disk_open_lasting(struct disk *, const char *path, int flags, struct disk_file **out);
 /* Closes the descriptors that no call has used for some seconds. Call it once a second. */
 void descriptors_close_idle(struct disk *);
-/* Has `wake` called, under the disk's lock and on any thread, when descriptors_sync_next has work. NULL ends
- * that. */
+/* Registers `wake`, which is called under the disk's lock, on any thread, when descriptors_sync_next has
+ * work. NULL unregisters it. */
 void descriptors_sync_with(struct disk *, void (*wake)(void *ctx), void *ctx);
 /* [background thread] Syncs and closes one kept descriptor. Returns false if none is due. */
 bool descriptors_sync_next(struct disk *);
-/* Return the number of descriptors that lasting files hold for their calls, and of those that are kept. */
+/* Return the number of descriptors that lasting files have open for I/O, and the number kept until an
+ * fsync. */
 size_t descriptors_held(struct disk *);
 size_t descriptors_kept(struct disk *);
-/* Returns the disk that does the work. */
+/* Returns the underlying disk. */
 struct disk *descriptors_inner(struct disk *);
 
 #endif

@@ -1,11 +1,13 @@
-/* The descriptors of written files, from when their owners no longer need them until an fsync. */
+/* Keeps the descriptors of written files open, after their owners no longer need them, until an fsync has
+ * covered the writes. */
 #include "base/blocking.h"
 #include "base/descriptors_private.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
-/* By then the kernel has written the file back, so that its fsync costs little. */
+/* The age in seconds at which a kept descriptor is synced. The kernel has written the file back by then, so
+ * the fsync costs little. */
 #define KEPT_TICKS 300
 
 struct lasting_file *lasting_next(struct budgeted_disk *d, const char *path, struct lasting_file *after)
@@ -17,7 +19,8 @@ struct lasting_file *lasting_next(struct budgeted_disk *d, const char *path, str
     return l == NULL ? NULL : CONTAINER_OF(l, struct lasting_file, link);
 }
 
-/* Returns the next file that has the inode of `f`, which is one of them. */
+/* Iterates over the lasting files that have the same inode as `f`, including `f`. Returns the one that
+ * follows `after`, or NULL. */
 static struct lasting_file *next_alias(struct lasting_file *f, struct lasting_file *after)
 {
     return !f->unlinked ? lasting_next(f->disk, f->path, after) : after == NULL ? f : NULL;
@@ -124,7 +127,8 @@ static struct disk_file *take_covered(struct budgeted_disk *d, const char *path,
     return NULL;
 }
 
-/* Releases the lock meanwhile. The writes are durable or no longer needed, so an error says nothing. */
+/* Closes the descriptor with the lock released. An error is ignored, because the writes are durable or no
+ * longer needed. */
 static void close_unlocked(struct budgeted_disk *d, struct disk_file *kept)
 {
     pthread_mutex_unlock(&d->lock);
@@ -149,7 +153,8 @@ void kept_drop(struct budgeted_disk *d, const char *path)
     pthread_mutex_unlock(&d->lock);
 }
 
-/* The kernel reports a failed writeback to no descriptor that was opened after an fsync has reported it. */
+/* The error has to be passed on here: once an fsync has reported a failed writeback, the kernel does not
+ * report it to descriptors that are opened later. */
 int kept_take_error(struct lasting_file *f)
 {
     struct budgeted_disk *d = f->disk;
@@ -184,7 +189,8 @@ bool kept_has_error(struct budgeted_disk *d, const char *path)
     return found;
 }
 
-/* The caller holds the lock, which is released meanwhile. */
+/* Syncs and closes the oldest kept descriptor. The caller holds the lock, which is released during the
+ * fsync. */
 static void sync_oldest(struct budgeted_disk *d)
 {
     struct lasting_file *f = oldest(d);

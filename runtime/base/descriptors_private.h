@@ -23,22 +23,24 @@ struct budgeted_disk {
     struct disk base;
     struct disk *inner;
     size_t full_budget;
-    size_t budget;      /* less than full_budget until SCARCE_TICKS after the process has run out */
-    unsigned scarce_at; /* that tick */
+    /* The current budget. It is below full_budget for SCARCE_TICKS after the process has run out of
+     * descriptors. */
+    size_t budget;
+    unsigned scarce_at; /* The tick at which the process last ran out of descriptors. */
     void (*pause)(unsigned ms);
-    atomic_uint pauses; /* since the last success */
+    atomic_uint pauses; /* The number of pauses since the last successful call. */
     pthread_mutex_t names, lock;
-    struct table files; /* the lasting files that have a name, by its hash */
-    struct ring idle;   /* those with a descriptor and without a running call */
+    struct table files; /* The lasting files that are not unlinked, by the hash of their path. */
+    struct ring idle;   /* The files that have a descriptor and no running call. */
     size_t held;
     unsigned tick;
     struct fence fence;
 
     struct ring kept; /* the files with a kept descriptor */
     size_t kept_count;
-    uint64_t writes;        /* to all lasting files */
-    atomic_size_t failures; /* of fsyncs of kept descriptors */
-    pthread_cond_t synced;  /* such an fsync has ended */
+    uint64_t writes;        /* The number of writes to all lasting files. */
+    atomic_size_t failures; /* The number of failed fsyncs of kept descriptors. */
+    pthread_cond_t synced;  /* Signalled when the fsync of a kept descriptor has ended. */
     void (*wake)(void *ctx);
     void *wake_ctx;
 };
@@ -52,16 +54,18 @@ struct lasting_file {
     struct disk_file *inner;    /* NULL: it has no descriptor for calls */
     char *path;                 /* changes under both locks */
     int flags;
-    int error;      /* of a close, or of an fsync of a kept descriptor; for the next fsync */
-    unsigned calls; /* that are running */
-    unsigned used;  /* the tick of the last one */
+    /* The error of a close, or of an fsync of a kept descriptor. The next fsync reports it. */
+    int error;
+    unsigned calls; /* The number of running calls. */
+    unsigned used;  /* The tick of the last call. */
     bool unlinked;  /* changes under both locks */
 
     struct ring kept_place;
     struct disk_file *kept; /* an earlier `inner`, or NULL */
     uint64_t written;       /* the disk's `writes` after the last write that no fsync has covered; or 0 */
-    unsigned syncs;         /* of kept descriptors, that are running */
-    bool closed;            /* by its owner; it remains for `kept`, `syncs` or `error` */
+    unsigned syncs;         /* The number of running fsyncs of kept descriptors. */
+    /* The owner has closed the file. The struct remains as long as `kept`, `syncs` or `error` needs it. */
+    bool closed;
 };
 
 static inline void ring_remove(struct ring *r)
@@ -79,12 +83,13 @@ static inline void ring_append(struct ring *ring, struct ring *r)
 
 /* ---- descriptors_kept.c. The caller holds the lock for these. ---- */
 
-/* Returns the next file with that path, the first one after NULL, or NULL. */
+/* Returns the file with that path that follows `after`, or the first one if `after` is NULL. Returns NULL at
+ * the end. */
 struct lasting_file *lasting_next(struct budgeted_disk *, const char *path, struct lasting_file *after);
 /* Takes `inner` from a file that is not in `idle`, and keeps it if it awaits an fsync. Returns a descriptor
  * for the caller to close, or NULL. */
 struct disk_file *lasting_give_up(struct lasting_file *);
-/* Frees a closed file, unless it has to remain. */
+/* Frees the file if it is closed and has no kept descriptor, running fsync or unreported error. */
 void lasting_release(struct lasting_file *);
 
 /* ---- The caller does not hold the lock for these. ---- */
@@ -104,7 +109,8 @@ bool kept_has_error(struct budgeted_disk *, const char *path);
 /* Syncs and closes the oldest kept descriptor, if more than `most` are kept and the calling thread may wait.
  * Returns whether it has. */
 bool kept_make_room(struct budgeted_disk *, size_t most);
-/* Does the same if the background thread has work. */
+/* Syncs and closes the oldest kept descriptor if the background thread has work. Returns whether it has done
+ * so. */
 bool kept_sync_if_due(struct budgeted_disk *);
 /* Wakes the background thread if it has work. */
 void kept_wake(struct budgeted_disk *);

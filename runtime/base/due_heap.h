@@ -1,7 +1,9 @@
-/* due_heap.h: sequences by the time at which they are due, the earliest on top (heap.h has the functions).
+/* due_heap.h: a heap of sequence numbers, ordered by the time at which they are due, the earliest on top
+ * (heap.h has the functions).
  *
- * An entry cannot be found by its sequence. When a message goes early its entry stays, and the owner skips it
- * when it comes up, or sweeps the heap. Pushing times that rise costs no more than appending them. */
+ * An entry cannot be found by its sequence. When a message is removed early its entry stays, and the owner
+ * skips the entry when it reaches the top, or sweeps the heap. Pushing times that rise costs no more than
+ * appending them. */
 #ifndef BASE_DUE_HEAP_H
 #define BASE_DUE_HEAP_H
 

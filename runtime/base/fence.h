@@ -14,8 +14,10 @@
 #include <stdatomic.h>
 
 struct fence {
-    struct disk *disk;      /* does not pass through this fence */
-    _Atomic size_t dir_len; /* of the directory's path, with which `sentinel` begins; 0: nothing is watched */
+    struct disk *disk; /* The underlying disk, whose calls do not pass through this fence. */
+    /* The length of the directory's path, which is a prefix of `sentinel`. 0 means that nothing is
+     * watched. */
+    _Atomic size_t dir_len;
     char sentinel[DISK_PATH_MAX];
     uint64_t inode;
     atomic_bool closed;

@@ -17,7 +17,9 @@
  *   jobs_shrink(h)       frees half of the room if three quarters are unused
  *   jobs_free(h)         leaves an empty heap
  *
- * A zeroed struct is an empty heap. The owner provides any locking. */
+ * A zeroed struct is an empty heap. The owner provides any locking.
+ *
+ * Tests: test_heap */
 #ifndef BASE_HEAP_H
 #define BASE_HEAP_H
 

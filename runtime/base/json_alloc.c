@@ -2,10 +2,12 @@
 
 #include <stdlib.h>
 
-/* How much more room than text a document may take: an array of "{}," makes a struct out of three bytes. */
+/* Bounds on the memory for a document, relative to its text. The factor is large because an array of "{},"
+ * makes a struct out of three bytes. */
 enum { ROOM_LEAST = 512, ROOM_PER_BYTE = 128 };
 
-/* Each attempt overwrites all members that the one before it has set, and no others. */
+/* Retries with a doubled arena until the document fits. Each attempt overwrites exactly the members that the
+ * previous attempt has set. */
 void *json_read_alloc(const struct codec_json_table *table, void *into, slice json,
                       struct codec_json_options options, struct codec_json_error *error)
 {

@@ -1,13 +1,13 @@
-/* latch.h: a lock of one byte, for work of a few hundred instructions.
+/* latch.h: a spinlock of one byte, for critical sections of a few hundred instructions.
  *
- * Letting it go is a plain store, where a mutex needs a locked instruction that holds up all that follows:
- * the server spends 73 ns instead of 81 on a small message to one subscriber. For that nobody is woken: who
- * finds it taken spins for longer than such work lasts; then its holder was put off the processor, and it
- * naps. Where two loops change one thing all the time that is cheaper, too: with a mutex each pays the kernel
- * for putting to sleep and waking the other (sublist.h).
+ * Releasing it is a plain store, whereas a mutex needs a locked instruction that stalls the processor: the
+ * server spends 73 ns instead of 81 on a small message to one subscriber. In return, a release wakes no
+ * thread. A waiter spins for longer than a critical section lasts, then assumes that the holder was
+ * preempted, and polls with short sleeps. This is also cheaper when two loops contend all the time, because a
+ * mutex would need system calls to sleep and to wake (sublist.h).
  *
- * Do no I/O while holding it, and do not take it again. Any thread; zero is an open one, with nothing to
- * free. */
+ * Do no I/O while holding it, and do not take it again. Any thread may use it. A zeroed latch is unlocked,
+ * and needs no cleanup. */
 #ifndef BASE_LATCH_H
 #define BASE_LATCH_H
 
@@ -18,7 +18,7 @@ struct latch {
     atomic_bool taken; /* private */
 };
 
-/* Private. */
+/* Private: the slow path of latch_take. */
 void latch_wait(struct latch *l);
 
 static inline void latch_take(struct latch *l)

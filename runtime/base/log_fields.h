@@ -1,4 +1,5 @@
-/* log_fields.h: log lines that say what they are about, and the log as JSON lines.
+/* log_fields.h: log lines with structured fields (problem, account, stream, consumer), and the log as JSON
+ * lines.
  *
  * A log in text form writes only the message, so a message still names its stream and consumer. A log in JSON
  * form adds the fields that are set. Any thread may call these functions. They copy what they need before
@@ -18,14 +19,14 @@ struct log_names {
     slice problem, account, stream, consumer;
 };
 
-/* Is log_at with fields. `fields` may be NULL. */
+/* Like log_at, with structured fields. `fields` may be NULL. */
 __attribute__((format(printf, 4, 5))) void
 log_with_fields(struct log *l, enum log_level level, const struct log_fields *fields, const char *fmt, ...);
 __attribute__((format(printf, 4, 5))) void log_about(struct log *l, enum log_level level,
                                                      struct log_names names, const char *fmt, ...);
-/* Is log_text with fields. */
+/* Like log_text, with structured fields. */
 void log_text_about(struct log *l, enum log_level level, struct log_names names, slice text);
-/* Is log_limited_key with fields. */
+/* Like log_limited_key, with structured fields. */
 __attribute__((format(printf, 5, 6))) void log_limited_about(struct log *l, enum log_level level, slice key,
                                                              struct log_names names, const char *fmt, ...);
 
@@ -43,7 +44,7 @@ static inline struct log_names log_consumer(slice account, slice stream, slice c
  * sink gets the bare message in both cases. */
 void log_set_json(struct log *l, bool json);
 
-/* Is log_to_fn for a function that also takes the fields. They are valid during the call. */
+/* Like log_to_fn, for a callback that also takes the fields. They are valid only during the call. */
 typedef void (*log_names_fn)(void *ctx, enum log_level level, const struct log_names *names, slice text);
 bool log_to_names_fn(struct log *l, log_names_fn fn, void *ctx);
 

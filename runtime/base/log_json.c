@@ -11,8 +11,9 @@
 #define TRUNCATED ",\"truncated\":true"
 
 enum {
-    FIELD_MAX = 512,                /* bytes of one field after escaping */
-    END_MAX = sizeof TRUNCATED + 2, /* the message's closing quote, the mark, the brace and the sink's LF */
+    FIELD_MAX = 512, /* bytes of one field after escaping */
+    /* Room for the message's closing quote, TRUNCATED, the closing brace and the sink's LF. */
+    END_MAX = sizeof TRUNCATED + 2,
     ESCAPE_MAX = sizeof "\\u0000",
 };
 

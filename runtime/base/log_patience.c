@@ -17,7 +17,8 @@ int64_t log_patience_now(void)
 static bool is_muted(const struct log_patience *p, const struct log_line *line)
 {
     int64_t since = line->wall_ns - p->muted_at;
-    return p->muted_for > 0 && since >= 0 && since < p->muted_for; /* a clock that was set back ends it */
+    /* Setting the clock back ends the muting. */
+    return p->muted_for > 0 && since >= 0 && since < p->muted_for;
 }
 
 bool log_patiently(struct log_patience *p, const struct log_line *line, struct log_sink *sink,

@@ -21,7 +21,7 @@ struct item {
 
 struct log_queue {
     pthread_t thread;
-    struct log_sink *sink; /* the thread's */
+    struct log_sink *sink; /* Used only by the queue's thread. */
     pthread_mutex_t lock;  /* guards all below, and never covers I/O */
     pthread_cond_t queued, drained;
     struct item *first, *last; /* `first` stays in the list while it is being written */
@@ -118,7 +118,8 @@ static struct item *item_new(enum item_kind kind, const struct log_line *line)
     return item;
 }
 
-/* NULL stands for a line for which there was no memory. An empty queue takes a line of any size. */
+/* Queues the item, or drops a line if the queue is full. An empty queue takes a line of any size. NULL counts
+ * as a line that was lost to an allocation failure. */
 static void push(struct log_queue *q, struct item *item)
 {
     pthread_mutex_lock(&q->lock);

@@ -25,7 +25,7 @@ void log_queue_free(struct log_queue *q);
 void log_queue_line(struct log_queue *q, const struct log_line *line);
 /* Later lines go to `sink`, which the queue takes over. Returns false on allocation failure. */
 bool log_queue_sink(struct log_queue *q, struct log_sink *sink, const struct log_line *now);
-/* The thread calls log_sink_reopen. */
+/* Makes the queue's thread call log_sink_reopen. */
 void log_queue_reopen(struct log_queue *q, const struct log_line *now);
 /* Waits until everything that is queued has been written, for `ms` at most. */
 void log_queue_flush(struct log_queue *q, int ms);

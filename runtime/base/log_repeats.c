@@ -33,7 +33,8 @@ struct log_names repeat_names(const struct repeat *r)
     return (struct log_names){fields[0], fields[1], fields[2], fields[3]};
 }
 
-/* Returns the line's row, or else a free one or the oldest without a count, or NULL. */
+/* Returns the line's row. If it has none, returns a free row, or the oldest row without a pending count, or
+ * NULL. */
 static struct repeat *row_for(struct repeats *t, enum log_level level, uint64_t hash)
 {
     struct repeat *spare = NULL;

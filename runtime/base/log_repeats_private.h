@@ -13,11 +13,12 @@ struct repeat {
     uint64_t counted; /* lines since the last one that was written */
     int64_t last;     /* monotonic time of the latest line */
     int64_t since;    /* monotonic time of the latest line or count that was written */
-    unsigned written; /* lines and counts */
+    unsigned written; /* The number of lines and counts that were written for this row. */
     enum log_level level;
     size_t len, name_lens[4];
-    uint8_t text[REPEAT_TEXT_MAX];  /* the beginning of the line */
-    uint8_t names[REPEAT_TEXT_MAX]; /* those of its fields that fit, in the order of struct log_names */
+    uint8_t text[REPEAT_TEXT_MAX]; /* the beginning of the line */
+    /* The line's fields, as far as they fit, in the order of struct log_names. */
+    uint8_t names[REPEAT_TEXT_MAX];
 };
 
 struct repeats {

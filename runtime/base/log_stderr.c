@@ -9,15 +9,15 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define PIECE 4096 /* a pipe that is writable takes so much at once */
+#define PIECE 4096 /* A writable pipe accepts this many bytes without blocking. */
 _Static_assert(LOG_JSON_MAX <= PIECE, "A reader that stops must not cut a JSON line");
 
 struct stderr_sink {
     struct log_sink sink;
     struct log_patience patience;
     bool colour;
-    bool has_reader; /* who may stop reading */
-    bool cut;        /* the last line has no end */
+    bool has_reader; /* Standard error is a pipe or socket, whose reader may stop reading. */
+    bool cut;        /* The last line was cut off before its line end. */
 };
 
 static bool is_writable(void)
@@ -26,7 +26,8 @@ static bool is_writable(void)
     return poll(&fd, 1, LOG_WAIT_MS) == 1;
 }
 
-/* Longer than a pipe takes at once: piece by piece. */
+/* Writes the text in chunks that a writable pipe accepts without blocking. Returns false on a timeout or an
+ * error. */
 static bool send_pieces(slice text)
 {
     for (; text.len > 0; text = slice_from(text, PIECE)) {

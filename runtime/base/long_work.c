@@ -4,7 +4,7 @@
 
 #include <assert.h>
 
-/* A step that ends before its budget does is usually short. So many of them count as a full one. */
+/* A step that does not use up its budget is usually short. SHORT_STEPS such steps count as one full step. */
 enum { SHORT_STEPS = 16 };
 
 static void push(struct long_list *l, struct long_task *t)
@@ -32,7 +32,7 @@ static struct long_task *pop(struct long_list *l)
 static enum long_step take_step(struct long_work *w, struct long_task *t, int64_t now)
 {
     enum long_step result = t->step(t, turn_budget(LONG_STEP_BUDGET), now);
-    if (result != LONG_DONE && !t->queued) /* its step may have added it again */
+    if (result != LONG_DONE && !t->queued) /* The step may have queued the task again. */
         push(result == LONG_MORE ? &w->ready : &w->waiting, t);
     return result;
 }

@@ -4,7 +4,9 @@
  * take their steps in rotation, and a turn takes a bounded number of steps however many tasks there are. The
  * owner asks for another turn at once while long_work_run returns true; it never waits for a timer.
  *
- * The caller owns the tasks. One owner thread. A zeroed struct has no work. Nothing here can fail. */
+ * The caller owns the tasks. One owner thread. A zeroed struct has no work. Nothing here can fail.
+ *
+ * Tests: test_long_work */
 #ifndef BASE_LONG_WORK_H
 #define BASE_LONG_WORK_H
 
@@ -12,8 +14,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* The budget of a step, in looks at a message or a subject in memory: one to a few milliseconds. A task whose
- * unit of work costs more divides it. */
+/* The budget of a step, in visits to a message or a subject in memory, which takes one to a few milliseconds.
+ * A task whose unit of work costs more divides the budget. */
 #define LONG_STEP_BUDGET 10000
 
 enum long_step {

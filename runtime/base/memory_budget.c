@@ -1,7 +1,7 @@
 #include "base/memory_budget.h"
 
-#define MEASUREMENTS 256 /* while the parts grow by the whole limit */
-#define MARGIN       50  /* the part of the limit that is freed beyond the need */
+#define MEASUREMENTS 256 /* The number of measurements while the parts grow by the whole limit. */
+#define MARGIN       50  /* 1/MARGIN of the limit is freed in addition to the excess. */
 
 static int64_t threshold(int64_t limit, enum memory_pressure p)
 {
@@ -18,7 +18,8 @@ static enum memory_pressure pressure_at(int64_t limit, int64_t size)
     return p;
 }
 
-/* Free pages are returned before they raise the pressure above `tolerated`. */
+/* Measures the process and updates the pressure. If that would exceed `tolerated`, it first returns free
+ * pages to the system and measures again. */
 static void measure(struct memory_budget *b, enum memory_pressure tolerated)
 {
     atomic_store(&b->grown, 0);

@@ -4,7 +4,7 @@
  * quickly report their changes in steps, and each 1/256 of the limit that they grow triggers a measurement. A
  * timer makes the others (net/memory_watch.h).
  *
- *     size   what yields
+ *     size   reaction
  *     65 %   the caches shrink
  *     75 %   consumers pause and publishers are slowed, where an outbox or a stream's queue has a backlog
  *     85 %   memory streams and atomic batches refuse messages; backlogs do not count toward this size
@@ -34,7 +34,7 @@ enum memory_part {
     MEMORY_QUEUES,   /* publishes that wait for their streams */
     MEMORY_BATCHES,
     MEMORY_STREAMS, /* the messages of memory streams */
-    MEMORY_INDEXES, /* of the subjects of all streams */
+    MEMORY_INDEXES, /* The subject indexes of all streams. */
     MEMORY_PARTS
 };
 
@@ -56,13 +56,13 @@ struct memory_budget {
     atomic_int pressure;
     atomic_int soft_pressure; /* what `pressure` would be if the limit were hard */
     _Atomic int64_t parts[MEMORY_PARTS];
-    _Atomic int64_t grown;   /* since the last measurement */
-    _Atomic uint64_t closed; /* connections */
+    _Atomic int64_t grown;   /* The bytes by which the parts have grown since the last measurement. */
+    _Atomic uint64_t closed; /* The number of connections closed to free memory. */
 };
 
 /* Counts a change of a part. */
 void memory_budget_add(struct memory_budget *, enum memory_part, int64_t bytes);
-/* The same for a quantity that changes with each message. It counts whole steps of 64 KiB. */
+/* Counts the change of a quantity that changes with each message, in whole steps of 64 KiB. */
 static inline void memory_budget_follow(struct memory_budget *b, enum memory_part part, int64_t from,
                                         int64_t to)
 {
@@ -70,7 +70,7 @@ static inline void memory_budget_follow(struct memory_budget *b, enum memory_par
     if (b != NULL && from / STEP != to / STEP)
         memory_budget_add(b, part, (to / STEP - from / STEP) * STEP);
 }
-/* Measures now. */
+/* Measures the process's size now, and updates the pressure. */
 void memory_budget_refresh(struct memory_budget *);
 
 static inline enum memory_pressure memory_budget_pressure(const struct memory_budget *b)

@@ -49,7 +49,8 @@ static bool is_missing(const struct mntent *m, const char *dir, dev_t device)
            strncmp(dir, point, strlen(point)) == 0 && st.st_dev == device && !is_mounted(m);
 }
 
-/* Other mount points are not looked up, because an unrelated network mount can hang. */
+/* Returns whether the mount point is a prefix of either path. Other mount points are not examined, because an
+ * unrelated network mount can hang. */
 static bool may_contain(const struct mntent *m, const char *given, const char *real)
 {
     size_t len = strlen(m->mnt_dir);

@@ -1,7 +1,7 @@
 #include "base/names.h"
 #include <stdlib.h>
 
-/* The first whose name is not below `name`. */
+/* Returns the index of the first item whose name is not below `name`. */
 static size_t place_of(const struct names *n, slice name)
 {
     size_t low = 0, high = n->count;

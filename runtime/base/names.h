@@ -1,8 +1,8 @@
-/* names.h: things by their names, in byte order.
+/* names.h: a map from names to pointers, sorted in byte order.
  *
- * A sorted array: finding costs O(log n), adding and taking out move what stands behind; the n-th is there at
- * once, which is what lists and their pages want. Names belong to the things. A zeroed struct is empty; free
- * `items`. One owner. */
+ * It is a sorted array. A lookup costs O(log n), and an insertion or removal moves the later items. Access by
+ * index takes constant time, which paged lists need. Names are not copied: the values own them. A zeroed
+ * struct is empty; free `items`. One owner. */
 #ifndef BASE_NAMES_H
 #define BASE_NAMES_H
 
@@ -19,13 +19,13 @@ struct names {
     size_t cap;
 };
 
-/* NULL: there is none of that name. */
+/* Returns the value of that name, or NULL. */
 void *names_get(const struct names *, slice name);
 /* Makes room for one more, so that the next names_put succeeds. Returns false on allocation failure. */
 bool names_reserve(struct names *);
-/* A name that is not there yet, for a value that is not NULL. false without memory. */
+/* Adds a name that is not in the map yet. The value must not be NULL. Returns false on allocation failure. */
 bool names_put(struct names *, slice name, void *value);
-/* Take out; NULL when there was none. */
+/* Removes the name and returns its value, or NULL if there is none. */
 void *names_take(struct names *, slice name);
 
 #endif

@@ -109,10 +109,10 @@ enum problem_scope {
     PROBLEM_OF_CONSUMER,
 };
 
-/* What a finding does to /healthz, which does not wait for the row's delay. */
+/* The effect of a finding on /healthz. It applies at once, without the row's delay. */
 enum problem_probe {
     PROBE_PASSES,
-    PROBE_WARNS,       /* It is the `midge_warning` at once. */
+    PROBE_WARNS,       /* /healthz shows the finding as its `midge_warning`. */
     PROBE_FAILS_NAMED, /* It warns, and fails a check that names its account or stream. */
     PROBE_FAILS,
 };
@@ -130,8 +130,8 @@ struct problem_row {
     const char *one, *several; /* the predicate of a sentence; `several` is NULL for a server or cluster */
     const char *condition;     /* for the manual */
     const char *advice;
-    const char *page;  /* of the manual, relative to docs/; may be NULL */
-    const char *label; /* of the metric, for a finding's subject; NULL: "subject" */
+    const char *page;  /* The page of the manual, relative to docs/; may be NULL. */
+    const char *label; /* The name of the metric's label for a finding's subject. NULL means "subject". */
     const char *alert;
     int alert_minutes; /* how long the problem must last before the alert fires */
     /* The PromQL expression of the alert, if Prometheus sees more than the server does. */
@@ -151,20 +151,20 @@ const char *problem_severity_name(enum problem_severity);
 struct problem_set {
     bool has[PROBLEMS];
 };
-/* Returns the listed problems. If `is_valid` is not NULL, it receives whether
- * all of them can be silenced: only those of a running stream or consumer that no health check depends on
- * can. */
+/* Parses a list of silenced problems. If `is_valid` is not NULL, it receives whether all of them can be
+ * silenced. That is so only for problems of a running stream or consumer on which no health check depends. */
 struct problem_set problem_read_silenced(slice list, bool *is_valid);
 
-/* Its texts are borrowed for the call that passes it. */
+/* One report of a problem. Its texts are valid only during the call that passes it. */
 struct finding {
     enum problem problem;
-    slice account, stream, consumer; /* as far as the row's scope has them */
-    slice subject;                   /* tells the findings of one item apart: a peer, a hub, an origin */
-    slice detail;                    /* the cause, without a final period; may be empty */
-    uint64_t stamp;                  /* When it changes, the finding counts as new. */
-    bool passes_probe;               /* It does not concern this server's readiness, whatever its row says. */
-    bool is_predicate;               /* The health check puts `detail` directly after the stream's name. */
+    slice account, stream, consumer; /* Set as far as they apply to the row's scope. */
+    /* Distinguishes several findings of one item, for example by peer, hub or origin. */
+    slice subject;
+    slice detail;      /* the cause, without a final period; may be empty */
+    uint64_t stamp;    /* When it changes, the finding counts as new. */
+    bool passes_probe; /* It does not concern this server's readiness, whatever its row says. */
+    bool is_predicate; /* The health check puts `detail` directly after the stream's name. */
 };
 
 struct finding_sink {
@@ -184,8 +184,8 @@ static inline bool problem_is_near_limit(double used, double limit)
     return limit > 0 && used >= PROBLEM_NEARLY_FULL * limit;
 }
 
-/* Returns the same for a limit of storage. Streams stay within the bytes that their max_bytes has `reserved`,
- * so only the rest of the limit can run out. */
+/* Like problem_is_near_limit, for a storage limit. Streams stay within the bytes that their max_bytes has
+ * `reserved`, so only the rest of the limit can run out. */
 static inline bool problem_is_near_storage_limit(double used, double reserved, double limit)
 {
     return limit > 0 && used > reserved && used - reserved >= PROBLEM_NEARLY_FULL * (limit - reserved) &&

@@ -29,7 +29,7 @@ static bool is_at_fault(const char *path, struct stat *st)
 }
 
 /* Shortens the path to the nearest file or directory that this process cannot read and write. Returns false,
- * and leaves it as it is, if neither the file nor the last directory that can be reached is such a one. */
+ * and leaves the path unchanged, if neither the file nor the last reachable directory is at fault. */
 static bool find_culprit(char *path, struct stat *st)
 {
     char up[sizeof last.path];

@@ -2,7 +2,7 @@
 
 enum { WORD_MAX = 40 };
 
-/* In small letters without `_` and `-`; 0: too long to be any word. */
+/* Writes the word in lower case without `_` and `-`. Returns its length, or 0 if it is too long. */
 static size_t fold(slice s, char out[WORD_MAX])
 {
     size_t n = 0;
@@ -22,7 +22,8 @@ static size_t least(size_t a, size_t b)
     return a < b ? a : b;
 }
 
-/* Characters to be put in, taken out or replaced, and neighbours to be swapped. */
+/* Returns the edit distance: the number of insertions, deletions, replacements and swaps of adjacent
+ * characters. */
 static size_t distance(const char *a, size_t a_len, const char *b, size_t b_len)
 {
     size_t row[3][WORD_MAX + 1] = {{0}};

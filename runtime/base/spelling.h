@@ -10,11 +10,12 @@
 struct spelling {
     slice typed;
     slice nearest; /* the best of the offered words, or empty */
-    size_t slips;  /* the typos that a word may have to become `nearest` */
+    size_t slips;  /* The largest edit distance that an offered word may have to become `nearest`. */
 };
 
 struct spelling spelling_of(slice typed);
-/* `known` must stay valid for as long as `nearest` is used. */
+/* Makes `known` the nearest word if it is the best match so far. `known` must stay valid for as long as
+ * `nearest` is used. */
 void spelling_offer(struct spelling *s, slice known);
 
 #endif

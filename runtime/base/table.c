@@ -9,8 +9,8 @@
 #include <stdlib.h>
 
 enum {
-    CHAIN_MAX = 4,              /* items that need no buckets */
-    BITS_MIN = 4,               /* of a table with buckets */
+    CHAIN_MAX = 4,              /* Up to this many items form a single chain, without a bucket array. */
+    BITS_MIN = 4,               /* The smallest bucket array has 2^BITS_MIN buckets. */
     MOVE_STEP = 16,             /* buckets of the smaller array that one change moves */
     MOVE_AHEAD = 2 * MOVE_STEP, /* buckets by which the prefetch leads a move */
 };
@@ -96,7 +96,7 @@ static void start_resize(struct table *t, unsigned bits)
     move_next(t);
 }
 
-/* Call after each change. */
+/* Starts or continues a resize, or frees the buckets of an empty table. Call it after each change. */
 static void adjust(struct table *t)
 {
     if (t->count == 0) {
@@ -115,7 +115,8 @@ static void adjust(struct table *t)
 
 void table_prefetch(const struct table *t, const uint64_t *hashes, size_t count)
 {
-    for (size_t i = 0; i < count; i++) /* no load of a bucket waits for the previous one */
+    /* In a loop of their own, the loads of the buckets do not wait for each other. */
+    for (size_t i = 0; i < count; i++)
         prefetch(table_chain(t, hashes[i]));
     for (size_t i = 0; i < count; i++) {
         const struct table_link *first = table_chain(t, hashes[i]);
@@ -157,7 +158,8 @@ bool table_sweep_some(struct table *t, uint64_t *cursor, size_t *budget, table_k
         size_t cost = 1, before = t->count;
         for (struct table_link **at = bucket_of(t, *cursor); *at != NULL; cost++) {
             struct table_link *link = *at, *next = link->next;
-            if (link->hash < *cursor || keep(ctx, link)) { /* a shrink has merged visited items in */
+            /* After a shrink, the bucket may hold items that were visited already. */
+            if (link->hash < *cursor || keep(ctx, link)) {
                 at = &link->next;
             } else {
                 *at = next;

@@ -9,7 +9,9 @@
  * pointers for each item, and an empty one owns no memory.
  *
  * A table starts as {.seed = random}; without the seed a peer cannot choose keys that collide. The caller
- * owns the items and provides any locking. No call fails: on allocation failure the chains get longer. */
+ * owns the items and provides any locking. No call fails: on allocation failure the chains get longer.
+ *
+ * Tests: test_table */
 #ifndef BASE_TABLE_H
 #define BASE_TABLE_H
 
@@ -89,9 +91,9 @@ struct table_link *table_after(const struct table *, const struct table_link *li
 /* Returns false to have the item removed; it may free the item then. It must not call the table. */
 typedef bool (*table_keep_fn)(void *ctx, struct table_link *);
 
-/* Calls `keep` for the items of the next buckets, and takes each item and each bucket off *budget. *cursor
- * starts at 0. Returns true at the end of the table. The table may change between calls: an item that stays
- * in it is visited exactly once. */
+/* Calls `keep` for the items of the next buckets, and subtracts 1 from *budget for each item and each bucket.
+ * *cursor starts at 0. Returns true at the end of the table. The table may change between calls: an item that
+ * stays in it is visited exactly once. */
 bool table_sweep_some(struct table *, uint64_t *cursor, size_t *budget, table_keep_fn keep, void *ctx);
 /* Calls `keep` for every item. */
 void table_sweep(struct table *, table_keep_fn keep, void *ctx);

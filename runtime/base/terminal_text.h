@@ -12,7 +12,7 @@ bool terminal_is_control(uint32_t rune);
  * the number of characters, and only counts them if `f` is NULL. */
 size_t terminal_escape(FILE *f, slice text, bool lines);
 
-/* Is fprintf with that escaping, for at most 8 KiB. Only a newline at the end of the format is kept. */
+/* Like fprintf with that escaping, for at most 8 KiB. Only a newline at the end of the format is kept. */
 __attribute__((format(printf, 2, 3))) void terminal_printf(FILE *f, const char *fmt, ...);
 
 #endif

@@ -20,7 +20,8 @@ static size_t put_utf8(uint8_t *to, uint32_t c)
     return n;
 }
 
-/* One character off the front; UINT32_MAX when there is none. */
+/* Removes one UTF-16 character from the front of *in and returns it, or UINT32_MAX if it is truncated or
+ * invalid. */
 static uint32_t take(slice *in, enum order order)
 {
     if (in->len < 2)

@@ -1,7 +1,7 @@
-/* text_file.h: text as editors save it, as UTF-8.
+/* text_file.h: converts a text file, as an editor has saved it, to UTF-8.
  *
- * Windows puts a byte order mark in front, and saves "Unicode" as UTF-16; both are gone behind this. Other
- * bytes are left as they are: what they mean is the reader's business. Pure. */
+ * Windows puts a byte order mark in front, and saves "Unicode" as UTF-16; this module removes the mark and
+ * converts UTF-16. Other bytes are left unchanged and are not validated. The function is pure. */
 #ifndef BASE_TEXT_FILE_H
 #define BASE_TEXT_FILE_H
 
@@ -9,8 +9,9 @@
 
 struct arena;
 
-/* The text with a NUL behind it: a part of `raw` (which has one), or new in the arena. 0, -ENOMEM, or -EILSEQ
- * for UTF-16 that is cut off or has half a pair of surrogates. */
+/* Sets *out to the NUL-terminated text, which is a part of `raw` or is allocated in the arena. `raw` must be
+ * NUL-terminated. Returns 0, -ENOMEM, or -EILSEQ for UTF-16 that is truncated or has an unpaired
+ * surrogate. */
 int text_file_decode(slice raw, struct arena *arena, slice *out);
 
 #endif

@@ -3,8 +3,8 @@
 #include "base/duration.h"
 #include "codec/sink.h"
 
-/* Writes a number below 10,000. strftime and snprintf take ten times as long, and each connection and each
- * direct get has such texts. */
+/* Writes a number below 10,000. strftime and snprintf take ten times as long, and a time is formatted for
+ * each connection and each direct get. */
 static inline char *put_four_digits(char *at, uint32_t n)
 {
     sink_pair((uint8_t *)at, n / 100);
@@ -70,7 +70,7 @@ static slice text_in(struct tm *zone(const time_t *, struct tm *), int64_t ns, c
 }
 
 /* Fills in the date and time as gmtime_r does, which takes a lock that all threads share. Every direct get
- * has such a text. Years are counted from 1 March 1600, so that each period ends with its leap day. */
+ * formats a time. Years are counted from 1 March 1600, so that each period ends with its leap day. */
 static struct tm *in_utc(const time_t *seconds, struct tm *tm)
 {
     enum {

@@ -5,7 +5,7 @@
 
 static _Thread_local struct {
     uint64_t spent;
-    uint64_t unasked; /* since the last request for a budget, without exempt work */
+    uint64_t unasked; /* The units spent since the last turn_budget call, without exempt work. */
     unsigned exemptions;
     bool runs, checked;
 } turn;

@@ -7,7 +7,9 @@
  * The simulator and checked builds abort when a loop does more than TURN_BOUND without asking for a budget,
  * outside an exemption. docs/internals/storage.md lists the exemptions.
  *
- * The count is thread-local. Outside a turn, budgets are not reduced and nothing aborts. */
+ * The count is thread-local. Outside a turn, budgets are not reduced and nothing aborts.
+ *
+ * Tests: test_turn_work, test_blocking */
 #ifndef BASE_TURN_WORK_H
 #define BASE_TURN_WORK_H
 
@@ -17,9 +19,9 @@
 
 /* A unit is a look at one record or index entry in memory, as in long_work.h. */
 enum {
-    TURN_BYTES_A_UNIT = 256, /* that are read or verified */
+    TURN_BYTES_A_UNIT = 256, /* Reading or verifying this many bytes costs one unit. */
     TURN_REMOVAL_COST = 4,
-    TURN_READ_COST = 32, /* of a read call, besides its bytes */
+    TURN_READ_COST = 32, /* The cost of a read call, in addition to its bytes. */
     TURN_BUDGET_MIN = 512,
     TURN_SHARE = 32768,
     TURN_BOUND = 8 * TURN_SHARE,
@@ -34,7 +36,8 @@ void turn_spend(uint64_t units);
 uint64_t turn_spent(void);
 /* Returns how many of the `wanted` units the next step should use. */
 size_t turn_allows(size_t wanted);
-/* The same for a task that starts, and that continues in a later turn if it needs more. */
+/* Like turn_allows, for a task that is starting. It also resets the count toward TURN_BOUND. The task
+ * continues in a later turn if it needs more. */
 size_t turn_budget(size_t wanted);
 /* Returns the value of turn_spent at which a task that starts now should stop. */
 static inline uint64_t turn_deadline(void)

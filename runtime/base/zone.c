@@ -21,7 +21,7 @@ struct transition {
 };
 
 struct zone {
-    bool local; /* the C library knows it */
+    bool local; /* The machine's own zone, whose offsets come from the C library. */
     bool has_rule;
     struct zone_rule rule;
     int32_t first_offset; /* before the first transition */

@@ -3,7 +3,9 @@
  * A zone is a table of past transitions, and a POSIX TZ rule for all times after the last one. Compact zone
  * files have only that rule for the present. Leap seconds are ignored.
  *
- * Any thread; a zone never changes after it is created. zone_load reads a file and may block. */
+ * Any thread; a zone never changes after it is created. zone_load reads a file and may block.
+ *
+ * Tests: test_zone */
 #ifndef BASE_ZONE_H
 #define BASE_ZONE_H
 

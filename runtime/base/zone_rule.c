@@ -120,7 +120,8 @@ static int64_t day_of(const struct zone_change *c, int64_t year)
     return day < first_of_month(year, c->month + 1) ? day : day - 7;
 }
 
-/* The latest such change that is not after `at`. Its time is given by clocks that are `ahead` of UTC. */
+/* Returns the time of the last occurrence of the change that is not after `at`. c->time is local time,
+ * `ahead` seconds ahead of UTC. */
 static int64_t latest(const struct zone_change *c, int32_t ahead, int64_t at)
 {
     for (int64_t year = 1970 + at / (CYCLE / 400) + 2;; year--) {
@@ -135,6 +136,6 @@ int32_t zone_rule_offset(const struct zone_rule *r, int64_t at)
     if (!r->has_daylight)
         return r->standard;
     at = at % CYCLE + 2 * CYCLE; /* the same date in a year that keeps all numbers positive and small */
-    /* Where both fall on one moment, daylight saving time lasts all year. */
+    /* If the start and the end fall on the same moment, daylight saving time lasts all year. */
     return latest(&r->start, r->standard, at) >= latest(&r->end, r->daylight, at) ? r->daylight : r->standard;
 }

@@ -1,6 +1,6 @@
-/* callout_ask.h: asking the auth callout service about who wants to come in: a client, or a leaf node.
+/* callout_ask.h: sends the login of a client or a leaf node to the auth callout service.
  *
- * [loop] One call asks, one call answers, on the loop of the connection. */
+ * [loop] The request is made, and the result is delivered, on the connection's loop. */
 #ifndef CLIENT_CALLOUT_ASK_H
 #define CLIENT_CALLOUT_ASK_H
 
@@ -8,7 +8,7 @@
 #include "client/host.h"
 #include <midge/connect.h>
 
-/* Whom it is about; everything lives during the call alone. */
+/* The connection that wants to log in. All pointers need to be valid only during the call. */
 struct callout_guest {
     struct client_host *host;
     struct net_loop *loop;
@@ -19,22 +19,24 @@ struct callout_guest {
     struct jwt *presented;     /* the user JWT that the server has verified, or NULL */
     const struct codec_connect *said;
     bool proxied;
-    bool needs_proxy; /* its configured user does */
+    bool needs_proxy; /* The configured user requires a proxy. */
 };
 
 struct client_callout_result {
     enum login_verdict verdict; /* LOGIN_OK, or why not */
-    const char *reason;         /* for who watches; may be empty */
-    struct account *account;    /* that it joins, or (refused) the service's; not a reference */
-    struct login login;         /* LOGIN_OK: the taker's, as are the permissions */
+    const char *reason;         /* The reason for a refusal, for logs and events; may be empty. */
+    /* The account that the connection joins, or the service's account after a refusal. It holds no
+     * reference. */
+    struct account *account;
+    struct login login; /* With LOGIN_OK, the callback takes over the login and the permissions. */
     struct permissions *permissions;
     bool overloaded; /* it is refused because this server is busy, so the client should retry */
-    slice name;      /* that it goes by from now on, or empty */
+    slice name;      /* The user name that the connection has from now on, or empty. */
 };
 typedef void (*client_callout_done)(void *ctx, struct client_callout_result *r);
 
-/* `done` is called on the loop, once and later. false: the service can not be asked, and `done` is not
- * called. */
+/* Sends the request. `done` is called exactly once, later, on the loop. Returns false, and never calls
+ * `done`, if the request cannot be sent. */
 bool client_callout_begin(const struct callout_guest *g, const struct callout_config *config,
                           client_callout_done done, void *ctx);
 

@@ -1,41 +1,44 @@
-/* client_attempt.h: one check of who a client is, between client_auth.c, which makes it, and
- * client_verdict.c, which draws the conclusion. Nobody else includes it; all calls are made on the client's
- * loop. */
+/* client_attempt.h: one authentication of a client. client_auth.c runs the check, and client_verdict.c acts
+ * on its result. No other file includes this header, and all calls are made on the client's loop. */
 #ifndef CLIENT_CLIENT_ATTEMPT_H
 #define CLIENT_CLIENT_ATTEMPT_H
 
 #include "client/client_private.h"
 
-/* A password hash or signature being checked off the loop. The client may be gone when it ends. */
+/* An authentication in progress. A password hash or signature is checked off the loop, so the client may have
+ * closed when the check ends. */
 struct auth_attempt {
-    struct client *client; /* NULL: gone */
+    struct client *client; /* NULL after the client has closed. */
     struct net_loop *loop;
     struct auth auth;
     struct auth_request request; /* slices live in the client's options and nonce */
-    bool from_verb;              /* no CONNECT: another verb came first */
+    bool from_verb;              /* The client sent another operation before any CONNECT. */
     bool first_connect;
-    bool reload;         /* the account table was replaced: is the client still let in? */
-    bool again;          /* the client has asked for it, and stays where it is */
+    bool reload; /* The client is being checked again because the account table was replaced. */
+    /* A connected client logs in again (client_login_again). It must stay in its account. */
+    bool again;
     bool reserved;       /* counts as one of the host's reload_checks */
-    bool fetched;        /* its account has been looked for */
-    bool parked;         /* the connection is */
+    bool fetched;        /* A load of the client's account has been requested. */
+    bool parked;         /* The connection is parked. */
     bool asked;          /* the auth callout service has decided */
-    const char *refusal; /* what it said; NULL: it was not asked */
-    bool overloaded;     /* the auth callout service, or an OIDC issuer, could not be asked */
-    unsigned key_waits;  /* how often it has waited for the keys of an OIDC issuer */
+    const char *refusal; /* The auth callout service's reason for a refusal, or NULL. */
+    bool overloaded;     /* The auth callout service, or an OIDC issuer, could not be queried. */
+    unsigned key_waits;  /* How often the attempt has waited for the keys of an OIDC issuer. */
     int64_t began;       /* monotonic */
     struct account_load_request wish;
     struct login_entry entry;
 };
 
-/* What the client has said of itself until now, for a check. Its texts live until it says more. */
+/* Fills in the request from the credentials that the client has sent so far. Its texts are valid until the
+ * client sends another CONNECT. */
 void client_fill_request(struct client *c, struct auth_request *req);
-/* Who became somebody without saying so (by no_auth_user or by its certificate) is from here on as if its
- * CONNECT had named that user. */
+/* If no_auth_user or the certificate has selected the user, updates the options as if the CONNECT had named
+ * that user. */
 void client_name_unnamed(const struct auth *a, struct codec_connect *o);
-/* The check has ended: let the client in, or close it. Who owns `t` frees it. */
+/* Admits or closes the client after the check has ended. The caller still has to free `t`. */
 void client_conclude(struct client *c, struct auth_attempt *t);
-/* The accounts have changed and its login holds: applies what its account limits and imports now. */
+/* Applies the account's current limits and imports to a client whose login is still valid after the accounts
+ * have changed. */
 void client_stays(struct client *c);
 void client_refuse(struct client *c, const struct auth_request *req, enum close_reason why);
 

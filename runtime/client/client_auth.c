@@ -1,4 +1,4 @@
-/* Who is it, and may it come in? At CONNECT, before it, and again after a reload. */
+/* Authenticates a client: at its CONNECT, at an operation before any CONNECT, and again after a reload. */
 #include "account/oidc/keys.h"
 #include "base/container_of.h"
 #include "client/client_attempt.h"
@@ -9,10 +9,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define RELOAD_AGAIN_NS   20000000 /* until a check after a reload is tried again */
-#define RELOAD_CHECKS_MAX 64       /* at once */
-#define TURN_CHECKS_MAX   4        /* signatures; more would be felt by other clients */
-#define KEY_WAITS_MAX     3        /* of GUESS_DELAY_NS each; clients give up after 2 s */
+#define RELOAD_AGAIN_NS   20000000 /* The delay until a postponed check after a reload is retried. */
+#define RELOAD_CHECKS_MAX 64       /* The most checks after a reload that run at once. */
+/* The most signatures that a loop verifies itself in one turn. More would delay other clients. */
+#define TURN_CHECKS_MAX 4
+/* The most waits for an OIDC issuer's keys, of GUESS_DELAY_NS each. Clients give up after 2 s. */
+#define KEY_WAITS_MAX 3
 
 /* ---- binding to an account ---- */
 
@@ -26,12 +28,14 @@ void client_unbind(struct client *c)
     principal_set_permissions(&c->principal, &c->conn.out, NULL);
 }
 
-/* To an account by the verdict of a check, whose references it takes. false: the account is full. */
+/* Binds the client to the account, and takes over the reference to `perms`. Returns false if the account is
+ * at its connection limit. */
 bool client_bind(struct client *c, struct account *account, struct permissions *perms)
 {
     struct principal *p = &c->principal;
     if (p->account != account) {
-        client_drop_all_subs(c); /* These and its open replies belong to the account that it leaves. */
+        /* The subscriptions and the allowed replies belong to the account that the client leaves. */
+        client_drop_all_subs(c);
         outbox_lock(&c->conn.out);
         permissions_replies_free(&p->replies);
         outbox_unlock(&c->conn.out);
@@ -44,7 +48,8 @@ bool client_bind(struct client *c, struct account *account, struct permissions *
     /* A client that stays in its account keeps its place: when the limit is lowered, the newest are closed.
      */
     bool stays = p->account == account && c->authenticated;
-    /* In one step: a delivery on another loop must never find the client without its deny list. */
+    /* The permissions are replaced in one step, so that a delivery on another loop never finds the client
+     * without its deny list. */
     principal_set_permissions(p, &c->conn.out, perms);
     if (p->account != NULL)
         account_unbind(p->account, &c->conn.loop->reader);
@@ -81,7 +86,7 @@ void client_fill_request(struct client *c, struct auth_request *req)
     req->jwt = o.jwt;
     req->address = c->ip;
     req->now = env_wall_ns(c->host->env) / NS_PER_SECOND;
-    if (req->seed == 0) /* not when it is filled again */
+    if (req->seed == 0) /* A request that is filled again keeps its seed. */
         env_random(c->host->env, &req->seed, sizeof req->seed);
     if (c->proxy != NULL)
         snprintf(req->proxy, sizeof req->proxy, "%s", c->proxy);
@@ -91,7 +96,7 @@ void client_fill_request(struct client *c, struct auth_request *req)
     req->oidc_keys = c->host->oidc_keys;
 }
 
-/* Its word counts, whatever the server's own check has found. */
+/* Replaces the result of the server's own check with the auth callout service's decision. */
 static void take_answer(struct client *c, struct auth_attempt *t, struct client_callout_result *r)
 {
     struct auth *a = &t->auth;
@@ -102,7 +107,7 @@ static void take_answer(struct client *c, struct auth_attempt *t, struct client_
     a->certificate = false;
     a->debug[0] = a->warning[0] = '\0';
     if (r->verdict != LOGIN_OK) {
-        c->refused_by = r->account; /* good for this turn */
+        c->refused_by = r->account; /* The pointer is valid for this turn. */
         return;
     }
     o.jwt = SLICE_EMPTY;
@@ -116,7 +121,7 @@ static void take_answer(struct client *c, struct auth_attempt *t, struct client_
     a->login = r->login;
     a->verdict = AUTH_OK;
     a->generation = accounts_generation(accounts_now(&c->host->accounts));
-    if (a->account == NULL) /* no memory, or it is gone in this very moment */
+    if (a->account == NULL) /* An allocation has failed, or the account has just been removed. */
         auth_cancel(a, &c->conn.loop->reader);
 }
 
@@ -148,7 +153,8 @@ static bool is_full(const struct account *a)
     return limit >= 0 && ledger_used(&a->connections) >= limit;
 }
 
-/* Whom the server's own check was about: what somebody only calls himself spares him no question. */
+/* Returns the name of the user that the server's own check was about. A name that the client merely claims,
+ * and that is not configured, gives an empty slice, so it cannot bypass the auth callout. */
 static slice checked_name(const struct accounts *t, const struct auth *a, const struct auth_request *req)
 {
     if (a->verdict == AUTH_OK)
@@ -191,14 +197,15 @@ static bool is_user_jwt(slice text)
     return is_valid;
 }
 
-/* Whoever the service is asked about waits on. */
+/* Sends the login to the auth callout service if one applies. Returns true if it did so: the connection is
+ * then parked until the response. */
 static bool call_out(struct client *c, struct auth_attempt *t)
 {
     struct callout_config config;
     bool ok = t->auth.verdict == AUTH_OK;
     slice name = checked_name(accounts_now(&c->host->accounts), &t->auth, &t->request);
     if (ok && is_full(t->auth.account))
-        return false; /* which it is told at once */
+        return false; /* The client is refused at once, because its account is full. */
     if (t->asked || t->overloaded || t->request.login != NULL || t->auth.reason == AUTH_OIDC ||
         (!ok && t->auth.reason != AUTH_BY_CREDENTIALS && t->auth.reason != AUTH_PROXY_REQUIRED) ||
         t->auth.verdict == AUTH_FETCH ||
@@ -210,12 +217,12 @@ static bool call_out(struct client *c, struct auth_attempt *t)
     if (t->auth.sentinel)
         said.jwt = trust_sentinel_text(trust);
     else if (trust == NULL && c->speech != NULL && said.pass.len > 0 && !is_user_jwt(said.pass))
-        said.jwt = SLICE_EMPTY; /* MQTT's login has put its password there too. */
+        said.jwt = SLICE_EMPTY; /* The MQTT login has also copied the password into `jwt`. */
     t->asked = true;
     t->client = c;
     t->loop = c->conn.loop;
     if (!ask_service(c, t, &said, &config)) {
-        auth_cancel(&t->auth, &c->conn.loop->reader); /* nobody else may let it in */
+        auth_cancel(&t->auth, &c->conn.loop->reader); /* The server's own check must not admit the client. */
         t->overloaded = true;
         return false;
     }
@@ -251,7 +258,7 @@ static void close_unchecked(struct client *c, const struct auth_attempt *t)
     client_close(c, CLOSE_AUTH_TIMEOUT);
 }
 
-/* Ends the check and frees it. */
+/* Admits or closes the client, and frees the attempt. */
 static void conclude(struct client *c, struct auth_attempt *t)
 {
     if (t->overloaded || (t->auth.verdict != AUTH_OK && t->auth.no_memory))
@@ -261,7 +268,8 @@ static void conclude(struct client *c, struct auth_attempt *t)
     free(t);
 }
 
-/* Checks of a reload leave room for who comes now. */
+/* Reserves one of the RELOAD_CHECKS_MAX slots for a check after a reload, so that such checks leave room for
+ * new logins. Returns false if none is free. */
 static bool reserve_check(struct client *c, struct auth_attempt *t)
 {
     if (!t->reload)
@@ -287,7 +295,8 @@ static void account_fetched(struct net_task *task, struct net_loop *l)
     auth_job_done(CONTAINER_OF(task, struct auth_attempt, wish));
 }
 
-/* It waits on for its account. false: nobody looks for it, or somebody has. */
+/* Starts loading the client's account. Returns false if no load can be started, or if this attempt has
+ * already tried one. */
 static bool fetch_account(struct client *c, struct auth_attempt *t)
 {
     if (t->fetched)
@@ -374,7 +383,8 @@ static void reload_again(void *ctx)
     recheck(ctx);
 }
 
-/* Too many checks of a reload are under way. The client goes on until it is checked a moment later. */
+/* Postpones a check after a reload, because too many are running. The client is served as before until
+ * then. */
 static void recheck_later(struct client *c, struct auth_attempt *t)
 {
     struct net_loop *l = c->conn.loop;
@@ -384,7 +394,8 @@ static void recheck_later(struct client *c, struct auth_attempt *t)
     free(t);
 }
 
-/* To hand a signature to a job and come back takes a third of the time that checking it does. */
+/* Returns whether the loop may verify another signature itself in this turn. That saves the round trip to a
+ * job, which costs a third as much as the verification. */
 static bool may_check_here(struct net_loop *l)
 {
     struct client_loop *share = l->user;
@@ -405,7 +416,8 @@ static enum auth_verdict begin(struct client *c, struct auth_attempt *t)
     return auth_finish(&t->auth, accounts, &l->reader);
 }
 
-/* Begin (again) and either conclude or park the connection until the job is done. Frees or hands over t. */
+/* Starts or restarts the check. Either finishes it and frees `t`, or parks the connection and passes `t` to a
+ * job or a callout. */
 static void attempt(struct client *c, struct auth_attempt *t)
 {
     bool parked = t->loop != NULL;
@@ -432,7 +444,7 @@ static void attempt(struct client *c, struct auth_attempt *t)
 void client_auth_cancel(struct client *c)
 {
     if (c->auth != NULL) {
-        c->auth->client = NULL; /* the job's end frees it */
+        c->auth->client = NULL; /* The attempt is freed when its job ends. */
         c->auth->entry.abandoned = true;
     }
     c->auth = NULL;
@@ -524,17 +536,18 @@ void client_identity(struct client *c, char text[AUTH_NOTE_MAX])
     auth_identity_text(&req, text, AUTH_NOTE_MAX);
 }
 
-/* docs/spec/accounts-auth.md, section 29. Who has not said CONNECT yet is asked, too: what it did without one
- * it did as somebody who may not be welcome any more. */
+/* Checks the client against the current accounts (docs/spec/accounts-auth.md, section 29). This includes a
+ * client that has sent no CONNECT, because the user as which it has acted may no longer be allowed. */
 static void recheck(struct client *c)
 {
     const struct accounts *t = accounts_now(&c->host->accounts);
     c->auth_required = client_auth_required(c, t);
     client_settings_changed(c);
     if (c->conn.closing || c->auth != NULL || c->stage != STAGE_OPEN)
-        return; /* a check under way begins again by itself, and one to come will see the new table */
+        return; /* A running check restarts by itself, and a future one will see the new table. */
     if (accounts_trust(t) != NULL && !c->connected) {
-        c->principal.judged_by = accounts_generation(t); /* accounts come and go; it has yet to log in */
+        /* The client has yet to log in, so a change of the loaded accounts does not affect it. */
+        c->principal.judged_by = accounts_generation(t);
         return;
     }
     struct codec_connect o = client_options_so_far(c);

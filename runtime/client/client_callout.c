@@ -1,8 +1,9 @@
-/* Asking the auth callout service about a client: a signed request in the service's account, and its answer.
+/* Sends a signed request about a login to the auth callout service, in the service's account, and handles the
+ * response.
  *
- * Signing, sealing and reading are jobs; the connection is parked meanwhile. Whatever goes wrong on the way,
- * the client is refused. Each loop has one internal subscription for answers; each question has a reply
- * subject of its own, which nobody can guess. */
+ * Signing, encrypting and parsing run as jobs; the connection is parked meanwhile. Any failure refuses the
+ * client. Each loop has one internal subscriber for responses, and each request has its own random reply
+ * subject. */
 #include "account/callout.h"
 #include "base/container_of.h"
 #include "client/client_private.h"
@@ -26,12 +27,12 @@ enum { CALLOUTS_MAX = 16384, SERVICE_CALLOUTS_MAX = 4096 /* to one account's ser
 
 enum stage { MAKING, WAITING, READING, FETCHING };
 
-/* Of one loop. */
+/* The callouts in flight on one loop. */
 struct client_callouts {
     struct internal_sub box; /* first */
     struct callout *list;
     uint32_t next_id;
-    bool closed; /* the loop ends */
+    bool closed; /* The loop is stopping. */
 };
 
 struct callout {
@@ -44,23 +45,23 @@ struct callout {
     struct callout_config *config;
     struct callout_asked asked;
     struct callout_answer answer;
-    struct account *account; /* of the service, a reference */
+    struct account *account; /* A reference to the service's account. */
     struct sub *sub;
     struct net_timer timer;
     struct account_load_request wish;
-    struct codec_out text; /* the claims, then the request, then the answer */
+    struct codec_out text; /* Holds first the claims, then the signed request, then the response. */
     struct jwt_head head;
     uint32_t id;
     enum stage stage;
-    bool late;   /* the time is over while something is under way */
+    bool late;   /* The timeout has passed while a job or an account load was running. */
     bool queued; /* other callouts were in flight when this one began */
-    bool ok;     /* the request could be made */
+    bool ok;     /* The request was signed, and encrypted if required, without an error. */
     uint8_t nonce[XKEY_NONCE];
     char reply[REPLY_MAX], address[INET6_ADDRSTRLEN];
     char user[CODEC_NKEY_PUBLIC + 1], server[CODEC_NKEY_PUBLIC + 1];
 };
 
-/* ---- the end ---- */
+/* ---- ending a callout ---- */
 
 static void unlink_callout(struct callout *q)
 {
@@ -86,7 +87,8 @@ static void end(struct callout *q, struct client_callout_result *r)
     free(q);
 }
 
-/* `reason` is for the log and for who watches; empty when there was no answer. */
+/* Refuses the login and frees the callout. `reason` goes to the log and to the result. It is empty if there
+ * was no response. */
 static void refuse_as(struct callout *q, enum login_verdict verdict, const char *reason)
 {
     struct client_callout_result r = {.verdict = verdict, .reason = reason, .account = q->account};
@@ -138,7 +140,7 @@ static bool is_over(struct callout *q)
     return true;
 }
 
-/* ---- the answer ---- */
+/* ---- the response ---- */
 
 static void judge(struct callout *q);
 
@@ -209,7 +211,7 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
     while (q != NULL && (q->id != l->tag || q->stage != WAITING))
         q = q->next;
     if (q == NULL)
-        return true; /* too late, or a second one */
+        return true; /* The response is too late, or a duplicate. */
     atomic_store(&q->host->callout_timeouts, 0);
     q->text.len = 0;
     codec_out_put(&q->text, l->data);
@@ -340,7 +342,7 @@ static void put_tls(struct codec_json_writer *w, const struct callout_guest *g)
     codec_json_object(w);
     codec_json_put_string(w, "version", slice_str(net_tls_version(g->tls)));
     codec_json_put_string(w, "cipher", slice_str(net_tls_cipher(g->tls)));
-    if (net_tls_peer_pin(g->tls, pin)) /* it has one */
+    if (net_tls_peer_pin(g->tls, pin)) /* The peer has presented a certificate. */
         put_chain(w, g->tls);
     codec_json_object_end(w);
 }
@@ -359,7 +361,7 @@ static void put_claims(struct callout *q, const struct callout_guest *g)
     codec_json_object_end(&w);
 }
 
-/* [job] The claims become a token, and that perhaps a sealed one. */
+/* [job] Signs the claims as a JWT, and encrypts that if the service has an xkey. */
 static void make_request(void *ctx)
 {
     struct callout *q = ctx;
@@ -409,7 +411,7 @@ static void request_made(void *ctx)
     delivery_publish(d, &from, q->account, &m);
 }
 
-/* ---- the beginning ---- */
+/* ---- starting a callout ---- */
 
 static struct client_callouts *callouts_on(struct client_host *h, struct net_loop *l)
 {
@@ -423,7 +425,8 @@ static struct client_callouts *callouts_on(struct client_host *h, struct net_loo
     return cl->callouts;
 }
 
-/* A key that nobody has: the answer must be about it, so an old one is worth nothing. */
+/* Generates the reply subject, the encryption nonce and a one-time user nkey. The response must name that
+ * nkey, so an old response cannot be replayed. */
 static void make_names(struct callout *q)
 {
     static const char digits[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
@@ -532,11 +535,11 @@ void client_callout_ignore(void *ctx, struct client_callout_result *r)
     (void)r;
 }
 
-/* ---- the loop ends ---- */
+/* ---- stopping the loop ---- */
 
 static void box_gone(struct internal_sub *box)
 {
-    (void)box; /* its memory stays until the loop is gone */
+    (void)box; /* The subscriber's memory stays until the loop is freed. */
 }
 
 void client_callouts_stop(struct client_loop *cl)

@@ -1,4 +1,4 @@
-/* What CONNECT adds to the log's name of a client. */
+/* Extends a client's label in the log with details from its CONNECT. */
 #include "client/client_private.h"
 #include "client/client_view.h"
 
@@ -77,7 +77,9 @@ void client_extend_label(struct client *c)
     codec_out_byte(&out, '\0');
     char *label = codec_out_ok(&out) ? strdup((const char *)text) : NULL;
     if (label == NULL)
-        return;                /* the short one stays: it names the client well enough */
-    c->first_label = c->label; /* others may be writing it into a trace */
+        /* On failure the short label stays, which identifies the client well enough. */
+        return;
+    /* The old label is kept, because another loop may be writing it into a trace line. */
+    c->first_label = c->label;
     c->label = label;
 }

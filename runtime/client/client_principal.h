@@ -1,5 +1,6 @@
 /* client_principal.h: what a client's login allows, for code that speaks another protocol on a client
- * connection (MQTT). Such code asks here and never reads the client's permissions, limits or login.
+ * connection (MQTT). Such code calls these functions and never reads the client's permissions, limits or
+ * login.
  *
  * Owner thread: the client's loop, except where a function says otherwise. */
 #ifndef CLIENT_CLIENT_PRINCIPAL_H
@@ -47,12 +48,13 @@ static inline bool client_may_subscribe(const struct client *c, slice subject, s
     return permissions_subscribe(c->principal.perms, subject, queue);
 }
 
-/* [the same] Counts a message that the lists have refused, and logs the connection's first one. `d` is the
- * calling loop's, and `a` the message's account. */
+/* [its loop, or any loop under the outbox lock] Counts a message that the permissions have withheld, and logs
+ * the connection's first one. `d` is the calling loop's, and `a` the message's account. */
 void client_withhold(struct client *c, const struct delivery *d, struct account *a, slice subject,
                      slice queue);
 
-/* [the same] Returns whether the lists let a message pass to a subscription, and counts it otherwise. */
+/* [its loop, or any loop under the outbox lock] Returns whether the permissions let a message pass to a
+ * subscription. If not, counts it as withheld. */
 static inline bool client_may_receive(struct client *c, const struct delivery *d, struct account *a,
                                       slice subject, slice queue)
 {
@@ -62,7 +64,8 @@ static inline bool client_may_receive(struct client *c, const struct delivery *d
     return false;
 }
 
-/* [the same] Returns whether the lists admit a part of a subscription (permissions_subscribe_part). */
+/* [its loop, or any loop under the outbox lock] Returns whether the permissions admit a part of a
+ * subscription (permissions_subscribe_part). */
 static inline bool client_may_subscribe_part(const struct client *c, slice subject, slice queue)
 {
     return permissions_subscribe_part(c->principal.perms, subject, queue);

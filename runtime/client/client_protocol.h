@@ -2,7 +2,9 @@
  * protocol with it, and runtime/mqtt, whose connections are clients too, implements MQTT. Other code uses
  * client.h.
  *
- * Owner thread: the client's loop. */
+ * Owner thread: the client's loop.
+ *
+ * Tests: scenarios_client, scenarios_accounts, client_libnats */
 #ifndef CLIENT_PROTOCOL_H
 #define CLIENT_PROTOCOL_H
 
@@ -26,16 +28,16 @@
 enum client_stage {
     STAGE_OPEN,      /* lines are parsed */
     STAGE_PROXY,     /* waiting for the header of a load balancer */
-    STAGE_TLS_FIRST, /* waiting whether a ClientHello comes before INFO */
+    STAGE_TLS_FIRST, /* Waiting to see whether a ClientHello arrives before INFO is sent. */
     STAGE_TLS_SNIFF, /* INFO is sent; waiting for 6 bytes that tell TLS from plain text */
     STAGE_HANDSHAKE, /* TLS handshake under way */
 };
 
-/* A PUB whose payload has not all arrived: its line, kept because the read buffer moves on, and, when the
- * payload is large, the body that it is read into. */
+/* A PUB whose payload is incomplete. It keeps a copy of the control line, because the read buffer is reused.
+ * A large payload is read directly into `body`. */
 struct pending_pub {
-    struct body *body;           /* NULL: the payload comes through the spill */
-    bool skip;                   /* refused: read past it */
+    struct body *body;           /* NULL if the payload is collected in the connection's spill buffer. */
+    bool skip;                   /* The publish was refused, so its payload is discarded. */
     struct codec_client_pub pub; /* slices point into text */
     uint8_t text[];
 };
@@ -46,11 +48,13 @@ struct pending_pub {
 /* Quoted subjects in errors are cut here. */
 #define CLIENT_QUOTE_MAX 16640
 
-/* Another language than NATS: the core calls these instead of saying something itself. */
+/* The callbacks of a protocol other than NATS, such as MQTT. The client code calls them instead of writing
+ * NATS protocol itself. */
 struct client_speech {
     size_t (*bytes)(struct client *c, slice in); /* as net_conn_handler.bytes */
-    void (*let_in)(struct client *c);            /* its login has been checked, and it is bound */
-    void (*refused)(struct client *c);           /* ... or not: it is closed next */
+    /* The login has succeeded, and the client is bound to its account. */
+    void (*let_in)(struct client *c);
+    void (*refused)(struct client *c); /* The login was refused. The client is closed next. */
     /* Optional. A reload, a JWT update or a new login may have changed its permissions or limits; the
      * subscriptions in `subs` have been checked already. It may close the client. */
     void (*reauthorized)(struct client *c);
@@ -59,8 +63,10 @@ struct client_speech {
     /* Optional. The write deadline has passed, in which the socket took some bytes if `wrote`. Returns true
      * if the server itself has filled the socket, so that the client is no slow consumer. */
     bool (*is_paced)(struct client *c, bool wrote);
-    void (*last_words)(struct client *c, enum close_reason why); /* it will close: this still goes out */
-    void (*leaving)(struct client *c, enum close_reason why);    /* it closes; still bound to its account */
+    /* The client is about to be closed. Output that this callback writes is still sent. */
+    void (*last_words)(struct client *c, enum close_reason why);
+    /* The client is closing, but is still bound to its account. */
+    void (*leaving)(struct client *c, enum close_reason why);
     void (*free)(struct client *c);
 };
 
@@ -69,17 +75,20 @@ struct client {
     struct client_host *host;
     uint64_t cid;
     struct principal principal;
-    struct account *refused_by;  /* that of the auth callout service, while it is told so */
-    struct account *turned_away; /* the one that had no room, while the connection is closed for that */
+    /* The auth callout service's account, while a refusal by that service is being reported. */
+    struct account *refused_by;
+    /* The account that is at its connection limit, while the client is being closed for that reason. */
+    struct account *turned_away;
     struct codec_client parser;
     struct sid_map subs;
     struct pending_pub *pending;
-    struct client_options *options;    /* what CONNECT said; NULL before the first one */
-    struct origin origin;              /* as a publisher */
-    struct origin_client who;          /* ... asked who it is */
-    struct shadows shadows;            /* of its subscriptions in other accounts */
-    struct cert_identity *cert;        /* of the peer's certificate, when it names the user */
-    struct auth_attempt *auth;         /* a password hash is being computed elsewhere */
+    struct client_options *options; /* what CONNECT said; NULL before the first one */
+    struct origin origin;           /* The client as the origin of the messages that it publishes. */
+    struct origin_client who;       /* Gives the delivery code the client's details on request. */
+    /* The shadow subscriptions that stream imports create for this client in other accounts. */
+    struct shadows shadows;
+    struct cert_identity *cert;        /* The identity in the peer's certificate, if that selects the user. */
+    struct auth_attempt *auth;         /* The authentication in progress, or NULL. */
     struct last_request *last_request; /* client_retire.c; NULL: none */
     int64_t retired_at;                /* when client_retire was first called; 0: never */
     struct log_budget log_budget;
@@ -87,18 +96,22 @@ struct client {
         logged_rules[2];  /* hashes of the subscribe and publish rules that client_log_rule has named last */
     struct sub **expired; /* auto-unsubscribed, to be removed by the owner; under the outbox lock */
     uint32_t expired_count, expired_cap;
-    bool expired_lost;     /* there was no memory for one: look through all */
+    /* An expired subscription could not be listed for lack of memory, so the owner must scan all
+     * subscriptions. */
+    bool expired_lost;
     _Atomic(char *) label; /* "127.0.0.1:5000 - cid:7" and what the first CONNECT adds; read by any loop */
     char *proxy;           /* key of the trusted proxy that it came through; NULL: none */
-    char *first_label;     /* the one without, kept for who may be reading it */
+    /* The label from before the first CONNECT. It is kept because another loop may still be reading it. */
+    char *first_label;
     struct net_timer auth_timer; /* auth timeout; before that TLS timeouts */
     struct net_timer ping_timer;
     int64_t start, last_active; /* monotonic ns */
     int64_t start_wall;         /* the same start in ns of Unix time */
     int64_t rtt;                /* ns; 0: not measured */
     int64_t rtt_start;          /* when the last PING was sent; 0: none yet */
-    int64_t stall_budget;       /* ns left of this read's 10 ms */
-    uint64_t consumed;          /* bytes of the stream that the parser is done with */
+    /* The ns for which the client may still be stalled as a fast producer, out of 10 ms for each read. */
+    int64_t stall_budget;
+    uint64_t consumed; /* bytes of the stream that the parser is done with */
     uint64_t in_msgs, in_bytes;
     uint64_t stalls; /* how often it was held back as a fast producer */
     uint32_t pings_out;
@@ -106,16 +119,18 @@ struct client {
     uint8_t stage;
     uint8_t kind;                       /* enum client_kind */
     const struct client_speech *speech; /* NULL: NATS */
-    void *own;                          /* of who speaks it */
+    void *own;                          /* The state that the protocol in `speech` keeps for this client. */
     struct client_cookies *cookies; /* of a WebSocket handshake, until CONNECT has used them; NULL: none */
     _Atomic bool attention;         /* `expired` is not empty */
     bool verbose, pedantic, headers, no_responders;
     bool auth_required, connected, first_pong_sent, info_sent_after_connect;
-    bool authenticated; /* bound by a check, not by default */
-    bool no_callout;    /* it is in the account of the auth callout service: it may not ask that one */
-    bool counted;       /* counted against max_connections */
-    bool slow;          /* a write deadline passed and what was late is not written yet */
-    bool in_process;    /* It came from the program that embeds the server. */
+    /* An authentication has bound the client to its account, as opposed to the default binding. */
+    bool authenticated;
+    /* The client is in the auth callout service's account, so it may not publish callout requests. */
+    bool no_callout;
+    bool counted;    /* counted against max_connections */
+    bool slow;       /* A write deadline has passed, and the overdue output is not written yet. */
+    bool in_process; /* It came from the program that embeds the server. */
     bool info_sent;
     bool tls_first; /* the handshake came before INFO */
     uint8_t protocol;
@@ -129,8 +144,8 @@ static inline struct delivery *client_delivery(const struct client *c)
     return delivery_on(c->host->delivery, c->conn.loop);
 }
 
-/* A line about this client, with its label in front. The arguments are evaluated only when the level is on.
- */
+/* Logs a line about this client, prefixed with its label. The macro client_log evaluates the arguments only
+ * if the level is enabled. */
 __attribute__((format(printf, 3, 4))) void client_log_at(struct client *c, enum log_level level,
                                                          const char *fmt, ...);
 /* Takes a line from the log budgets of the client and of all clients. Debug and trace lines are free. */
@@ -141,7 +156,7 @@ bool client_may_log(struct client *c, enum log_level level);
             client_log_at((c), (level), __VA_ARGS__); \
     } while (0)
 
-/* The same from bytes of the network that a format would cut at a NUL. */
+/* Like client_log_at, for slices from the network, which a format would cut at a NUL. */
 void client_log_parts(struct client *c, enum log_level level, const slice *parts, size_t count);
 #define CLIENT_LOG_PARTS(c, level, ...)                                               \
     do {                                                                              \
@@ -151,15 +166,17 @@ void client_log_parts(struct client *c, enum log_level level, const slice *parts
         }                                                                             \
     } while (0)
 
-/* client.c: a client whose connection was made by another module; NULL when out of memory */
+/* For modules that accept connections themselves (client.c). client_new returns NULL on allocation
+ * failure. */
 extern const struct net_conn_handler client_handler;
 struct client *client_new(struct client_host *h);
-/* Its connection stands: give it a name and a number. false: it was closed. `forwarded` (may be empty) is
- * whom a proxy speaks for. */
+/* Gives a client whose connection is established its ID and label. Returns false if it closed the client.
+ * `forwarded` is the original client's address as a proxy reports it, or empty. */
 bool client_begin(struct client *c, struct client_host *h, enum client_kind kind, slice forwarded);
-/* client_tls.c: INFO, a place among max_connections, its certificate; then lines are parsed */
+/* Starts a client on an upgraded connection (client_tls.c): sends INFO, counts it against max_connections,
+ * reads its certificate, and starts parsing. */
 void client_begin_upgraded(struct client *c);
-/* The same of a port that begins with TLS, or has none. */
+/* Like client_begin_upgraded, for a port that starts with TLS or has no TLS. */
 void client_begin_direct(struct client *c);
 
 /* A duration as Go's logs write it; returns buf. */
@@ -167,28 +184,33 @@ const char *client_duration(int64_t ns, char buf[CODEC_DURATION_TEXT]);
 
 void client_make_nonce(struct client *c);
 struct codec_connect client_options_so_far(const struct client *c);
-/* Check who this is, as CONNECT does: client_speech hears of the end, perhaps before this returns. */
+/* Authenticates the client as a CONNECT does. A callback of client_speech gets the result, perhaps before
+ * this returns. */
 void client_login(struct client *c, const struct codec_connect *said);
-/* The same of who is connected, and keeps its subscriptions; it must not change its account. */
+/* Authenticates a connected client again. It keeps its subscriptions, and is refused if its account would
+ * change. */
 void client_login_again(struct client *c, const struct codec_connect *said);
-/* What CONNECT said, and who it became since; NULL before the first one. */
+/* Returns the CONNECT options, with the user that the authentication has assigned, or NULL before the first
+ * CONNECT. */
 const struct codec_connect *client_said(const struct client *c);
 
-/* For a client of another language: the same checks, and the subscription is of that kind and has these flags
- * of it; `max` of struct sub is that kind's to use, too. NULL: it was refused, which the log says. */
+/* Subscribes for a client of another protocol, with the same checks as SUB. The subscription gets this
+ * delivery kind, which defines the meaning of `flags` and `max`. Returns NULL, and logs the reason, if it is
+ * refused. */
 struct sub *client_add_sub(struct client *c, slice subject, slice queue, slice sid, enum delivery_kind kind,
                            uint8_t flags, uint32_t max);
 void client_drop_sub(struct client *c, struct sub *sub);
 
-/* What its account's mappings make of a subject; empty: the message is lost. Good until the next publish. */
+/* Returns the subject after the account's mappings, or an empty slice if they drop the message. The result is
+ * valid until the next publish. */
 slice client_map_subject(struct client *c, slice subject);
-/* Count a message that it publishes, which has a header, and ask its permissions about the mapped subject;
- * false: the log says why not. */
+/* Counts a message that the client publishes, which has a header, and checks the permissions for its mapped
+ * subject. Returns false, and logs the reason, if it is refused. */
 bool client_admit(struct client *c, struct message *m);
 /* Logs the rule behind a violation, unless it is the same as last time. That takes a line of its own, because
  * programs match the Go server's line. */
 void client_log_rule(struct client *c, bool publish, slice subject, slice queue);
-/* Say that it may not publish there. */
+/* Reports a permissions violation for a publish to this subject. */
 void client_refuse_subject(struct client *c, slice subject);
 
 static inline bool client_tracing(const struct client *c)

@@ -1,5 +1,6 @@
-/* The PROXY header of a load balancer (docs/spec/client-protocol.md, section 16): who the client really is.
- * It comes behind our INFO and before every byte of the client, those of TLS among them. */
+/* Reads the PROXY header of a load balancer, which has the client's real address
+ * (docs/spec/client-protocol.md, section 16). The header comes after our INFO and before any byte of the
+ * client, including TLS. */
 #include "client/client_private.h"
 
 #include "client/log_peers.h"
@@ -20,7 +21,7 @@ static void fail(struct client *c, const char *before, const char *why)
     client_close(c, CLOSE_PROTOCOL);
 }
 
-/* Go has a sentence before some of the reasons. */
+/* Returns the prefix that the Go server puts before the text of this error. */
 static const char *before(int error)
 {
     switch (error) {
@@ -57,7 +58,8 @@ bool client_read_proxy(struct client *c, slice *in)
 {
     struct codec_proxy parser;
     struct codec_proxy_event e;
-    codec_proxy_init(&parser); /* all of the header comes again until it is whole */
+    /* The input is not consumed until the header is complete, so each call parses it from the start. */
+    codec_proxy_init(&parser);
     switch (codec_proxy_next(&parser, in, &e)) {
     case CODEC_MORE:
         return false;

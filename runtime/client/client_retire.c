@@ -72,7 +72,8 @@ void client_forget_last_request(struct client *c)
     internal_sub_free(&r->box, NULL);
 }
 
-/* Without memory, the request passes like any other. */
+/* Subscribes to the reply subject of the client's last request. On allocation failure the request passes
+ * unwatched. */
 static void watch_reply(struct client *c, slice reply)
 {
     struct net_loop *l = c->conn.loop;

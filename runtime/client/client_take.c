@@ -1,4 +1,4 @@
-/* A client as the target of subscriptions. Everything here runs on the loop of whoever publishes. */
+/* Delivers messages to a client's subscriptions. Everything here runs on the publisher's loop. */
 #include "account/reply_prefix.h"
 #include "client/client_private.h"
 #include "client/client_principal.h"
@@ -7,10 +7,11 @@
 
 #include <stdlib.h>
 
-#define STALL_NS      2000000 /* wait for a consumer past 3/4 of its max_pending ... */
-#define STALL_FULL_NS 5000000 /* ... or past all of it */
+/* How long a publisher is stalled for a subscriber that is past 3/4 of its max_pending. */
+#define STALL_NS      2000000
+#define STALL_FULL_NS 5000000 /* The same for a subscriber that has reached max_pending. */
 
-/* Leave the removal to the owner. */
+/* Queues an auto-unsubscribed subscription for removal by the client's own loop. */
 static void client_expire(struct client *to, struct sub *sub)
 {
     if (to->expired_count == to->expired_cap) {
@@ -29,7 +30,8 @@ static void client_expire(struct client *to, struct sub *sub)
     atomic_store_explicit(&to->attention, true, memory_order_release);
 }
 
-/* The outbox gets its next message from this subscription. Lock held, as below. */
+/* Makes the outbox attribute its next messages to this subscription. The caller holds the outbox lock, as for
+ * end_count. */
 static inline void begin_count(struct outbox *o, struct sub *sub)
 {
     if (o->counted == sub)
@@ -41,7 +43,8 @@ static inline void begin_count(struct outbox *o, struct sub *sub)
     o->counted_from = o->msgs;
 }
 
-/* One with a maximum counts itself; there it ends, and its owner removes it. */
+/* Counts the deliveries of a subscription that has a maximum. At the maximum it closes the subscription and
+ * queues it for removal. */
 static inline void end_count(struct client *to, struct sub *sub, size_t count)
 {
     if (sub->max == 0 || (sub->delivered += count) < sub->max)
@@ -85,7 +88,8 @@ void client_withhold(struct client *c, const struct delivery *d, struct account 
     if (!withheld_count(d, a, &c->principal.withheld_logged, permissions_deliver(p, subject, queue)) ||
         !client_may_log(c, LOG_WRN))
         return;
-    const struct codec_connect *said = c->speech != NULL ? client_said(c) : NULL; /* Its label has no user. */
+    /* The label of such a client has no user name. */
+    const struct codec_connect *said = c->speech != NULL ? client_said(c) : NULL;
     log_wrn(c->host->log, "%s%s%s - Withheld a message on %s (%s); further ones are only counted", c->label,
             said != NULL ? " - User " : "", said != NULL ? client_quote(said->user, user) : "",
             client_quote(subject, quoted), permissions_rule(p, false, subject, queue, rule));
@@ -115,7 +119,7 @@ static __attribute__((noinline)) bool withholds(const struct delivery *d, struct
     return true;
 }
 
-/* What the outbox's state says of this delivery; its lock is held. */
+/* Decides whether the client takes this message now. The caller holds the outbox lock. */
 static inline enum delivery_verdict judge(const struct delivery *d, struct client *to,
                                           const struct origin *from, const struct sub *sub,
                                           const struct message *m)
@@ -133,7 +137,7 @@ static inline enum delivery_verdict judge(const struct delivery *d, struct clien
     return DELIVERY_YES;
 }
 
-/* On the loop of who publishes. */
+/* Adds a delivery to the counters of the publisher's loop. */
 static inline void count_out(const struct client *to, const struct delivery *d, uint64_t count, uint64_t size)
 {
     struct client_counters *n = &to->host->per_loop[d->slot].counters;
@@ -212,9 +216,9 @@ static size_t take_run(struct delivery *d, struct origin *from, struct sub *sub,
 
 const struct delivery_ops client_delivery_ops = {.take = client_take, .take_run = take_run};
 
-/* ---- of traced messages ---- */
+/* ---- traced messages ---- */
 
-/* Why it is not delivered, or NULL; the lock of the outbox is held. */
+/* Returns the reason why the message is not delivered, or NULL. The caller holds the outbox lock. */
 static const char *obstacle(const struct client *to, const struct origin *from, const struct sub *sub,
                             const struct message *m)
 {
@@ -238,7 +242,7 @@ static enum delivery_verdict take_traced(struct delivery *d, struct origin *from
 {
     struct client *to = (struct client *)sub->target;
     struct msg_trace *t = d->trace;
-    outbox_lock(&to->conn.out); /* its name may change, too */
+    outbox_lock(&to->conn.out); /* The lock also guards the client's name, which may change. */
     const struct codec_connect *said = client_said(to);
     const char *why = obstacle(to, from, sub, m);
     msg_trace_egress(t, d, to->cid, said == NULL ? SLICE_EMPTY : said->name, sub, why);

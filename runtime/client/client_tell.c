@@ -1,4 +1,4 @@
-/* Who a client is, for services of other accounts and for metrics. */
+/* Describes a client for the services of other accounts, and for events and metrics. */
 #include "base/container_of.h"
 #include "client/client_private.h"
 #include "client/client_view.h"

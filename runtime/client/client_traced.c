@@ -1,4 +1,4 @@
-/* Publishers whose messages ask to be traced (docs/spec/client-protocol.md, section 23). */
+/* Publishes client messages whose headers request a trace (docs/spec/client-protocol.md, section 23). */
 #include "client/client_private.h"
 #include "delivery/msg_trace.h"
 
@@ -8,12 +8,12 @@
 
 enum plan {
     TRACE,
-    PUBLISH, /* as if it had not asked */
-    SILENCE, /* ... and see to it that no other server traces it */
+    PUBLISH, /* Publish it without a trace. */
+    SILENCE, /* Publish it with a header that keeps other servers from tracing it too. */
     DROP,
 };
 
-/* Permissions, but not those that a request to this client gives. */
+/* Returns whether the client may publish to the trace destination. allow_responses does not count. */
 static bool may_send_to(struct client *c, slice dest)
 {
     return !permissions_reserved_publish(dest, c->principal.account->system) &&
@@ -27,7 +27,8 @@ static bool is_sampled(struct client *c, const struct share *share)
            delivery_random(client_delivery(c)) % 100 <= (uint32_t)share->trace_sampling;
 }
 
-/* Sets ask->dest when the account says where traces go. */
+/* Decides how to handle the trace request. If the request names no destination, sets ask->dest to the
+ * account's. */
 static enum plan make_plan(struct client *c, struct msg_trace_request *ask)
 {
     char q[CLIENT_QUOTE_MAX];
@@ -73,7 +74,7 @@ static void begin(struct client *c, const struct codec_client_pub *pub, slice hd
     msg_trace_begin(t, client_delivery(c), &start);
 }
 
-/* Publish it with a header that forbids traces. */
+/* Publishes the message with a header that disables tracing. */
 static void publish_silenced(struct client *c, const struct codec_client_pub *pub, slice payload)
 {
     struct codec_out text = {.grow = delivery_text_grow};
@@ -96,7 +97,8 @@ static void publish_silenced(struct client *c, const struct codec_client_pub *pu
     free(text.ptr);
 }
 
-/* The quick look comes first. */
+/* Returns whether the headers request a trace, and then fills in *ask. A cheap scan runs before the full
+ * parse. */
 static bool asks(const struct client *c, slice hdr, struct msg_trace_request *ask)
 {
     const struct share *share = account_share(c->principal.account);

@@ -1,4 +1,4 @@
-/* What a check of somebody's identity leads to. */
+/* Acts on the result of a client's authentication: admits the client, or refuses and closes it. */
 #include "client/client_attempt.h"
 #include "client/client_view.h"
 #include "client/log_peers.h"
@@ -12,7 +12,8 @@ static enum close_reason reason_of(const struct auth *a)
                                                : CLOSE_AUTH;
 }
 
-/* `told` is what others are told of it; NULL: the reason for the close. */
+/* Refuses and closes the client. `told` is the reason in the event that is reported; NULL means the close
+ * reason's text. */
 static void refuse_as(struct client *c, const struct auth_request *req, enum close_reason why,
                       const char *told)
 {
@@ -96,7 +97,8 @@ static void name_bearer(slice user, struct codec_connect *o)
         o->jwt = SLICE_EMPTY;
 }
 
-/* ... in the log, in a later CONNECT that names nobody, and at a reload. */
+/* Stores the user that the check has selected in the client's options, so that the log, a later CONNECT
+ * without a user, and a reload all use it. Returns false on allocation failure. */
 static bool adopt_identity(struct client *c, const struct auth *a)
 {
     struct codec_connect o = client_options_so_far(c);
@@ -113,7 +115,8 @@ static bool keep_proxy(struct client *c, const struct auth *a)
     return a->proxy[0] == '\0' || c->proxy != NULL;
 }
 
-/* After a reload: without the subscriptions that are not allowed any more, is it within its limit? */
+/* After a reload, drops the subscriptions that are no longer allowed, and closes the client if the rest
+ * exceed its limit. */
 static void settle_subs(struct client *c)
 {
     client_check_subs(c);
@@ -153,7 +156,8 @@ static void refuse_expired(struct client *c, const struct auth_attempt *t)
     client_close(c, CLOSE_AUTH_EXPIRED);
 }
 
-/* Who was in by a token that the account takes back; new ones are refused like all others. */
+/* Closes a logged-in client whose account has gone, or whose JWT or signing key was revoked, and returns true
+ * then. A new login gets the ordinary refusal instead. */
 static bool is_dismissed(struct client *c, const struct auth_attempt *t)
 {
     if (t->request.login == NULL)
@@ -169,7 +173,8 @@ static bool is_dismissed(struct client *c, const struct auth_attempt *t)
     return c->conn.closing;
 }
 
-/* In the account of the service nobody may speak in the server's name. */
+/* Returns whether the client is in the account of an auth callout service, where only the server may publish
+ * callout requests. */
 static bool is_with_service(const struct client *c)
 {
     const struct accounts *t = accounts_now(&c->host->accounts);
@@ -189,7 +194,7 @@ void client_stays(struct client *c)
     if (!client_set_rate(c, NULL))
         return;
     if (accounts_trust(accounts_now(&c->host->accounts)) != NULL)
-        client_follow_streams(c); /* with the same account JWT its limits are the same */
+        client_follow_streams(c); /* The account's JWT is unchanged, so the limits are too. */
     else
         settle_subs(c);
 }
@@ -235,7 +240,7 @@ void client_conclude(struct client *c, struct auth_attempt *t)
                  principal_begin_login(&c->principal, &c->conn, c->host->env, &t->auth.login, on_expired, c);
     bool bound = client_bind(c, t->auth.account, t->auth.permissions);
     account_unref(t->auth.account, &c->conn.loop->reader);
-    login_drop(&t->auth.login); /* nothing, when it was taken */
+    login_drop(&t->auth.login); /* This does nothing if the principal has taken over the login. */
     if (!known) {
         client_log(c, LOG_ERR, "out of memory");
         client_close(c, CLOSE_AUTH);
@@ -246,7 +251,7 @@ void client_conclude(struct client *c, struct auth_attempt *t)
         client_err(c, "%s", full);
         log_limited_key(c->host->log, LOG_ERR, slice_str(full), "%s - %s", c->label, full);
         atomic_fetch_add(&t->auth.account->clients_refused, 1);
-        c->turned_away = t->auth.account; /* the epoch keeps it for this turn */
+        c->turned_away = t->auth.account; /* The epoch keeps the account alive for this turn. */
         client_close(c, CLOSE_MAX_ACCOUNT_CONNS);
         c->turned_away = NULL;
         client_log(c, LOG_ERR, "%s", full);
@@ -269,13 +274,14 @@ void client_conclude(struct client *c, struct auth_attempt *t)
             return;
     }
     if (t->from_verb) {
-        /* As if it had said an empty CONNECT: the one that may come is not its first. */
+        /* Treat the client as if it had sent an empty CONNECT, so that a later CONNECT is not its first. */
         net_disarm(c->conn.loop, &c->auth_timer);
         c->connected = true;
         client_settings_changed(c);
     }
     if (t->reload || t->from_verb)
         return;
-    client_fill_request(c, &t->request); /* its texts may have moved */
+    /* The options that the request points into may have been reallocated. */
+    client_fill_request(c, &t->request);
     finish_connect(c, &t->request, t->first_connect);
 }

@@ -18,7 +18,7 @@ static slice keep(struct codec_arena *arena, slice s)
     return slice_make(p, s.len);
 }
 
-/* Who it is, by what it said or by what it became. */
+/* Returns the user as monitoring shows it: from the CONNECT options, or else from the JWT. */
 static slice user_of(const struct client *c)
 {
     const struct codec_connect *said = client_said(c);
@@ -48,7 +48,7 @@ static slice keep_tags(struct codec_arena *arena, const struct codec_json_string
     return kept;
 }
 
-/* Into `arena`; with one that has no room the strings are only measured. */
+/* Copies the view's strings into `arena`. An arena without room only measures them. */
 static void copy_strings(struct client_view *v, const struct client *c, struct codec_arena *arena)
 {
     const struct codec_connect *said = client_said(c);
@@ -60,7 +60,8 @@ static void copy_strings(struct client_view *v, const struct client *c, struct c
     v->account_tag =
         keep(arena, account != NULL ? accounts_tag(accounts_now(&c->host->accounts), account) : SLICE_EMPTY);
     if (client_login_of(c) != NULL && !client_login_of(c)->called_out) {
-        bool secret = client_login_of(c)->bearer; /* it lets in whoever has it */
+        /* A bearer JWT is a secret, because it is enough to log in. */
+        bool secret = client_login_of(c)->bearer;
         v->jwt = keep(arena, said == NULL || secret ? SLICE_EMPTY : said->jwt);
         v->tags = keep_tags(arena, &client_login_of(c)->user->tags);
         v->issuer_key = keep(arena, client_login_of(c)->user->issuer);
@@ -90,7 +91,8 @@ static void copy_strings(struct client_view *v, const struct client *c, struct c
 
 void client_view_numbers(struct client_view *v, const struct client *c)
 {
-    struct outbox *o = (struct outbox *)(uintptr_t)&c->conn.out; /* its lock changes */
+    /* The cast drops const in order to take the outbox lock. */
+    struct outbox *o = (struct outbox *)(uintptr_t)&c->conn.out;
     int64_t now = c->conn.loop->now, last = c->last_active;
     v->cid = c->cid;
     v->port = c->port;
@@ -177,7 +179,7 @@ static struct client_sub_block *new_block(struct sub *const *subs, size_t count)
     return b;
 }
 
-/* After how many messages it ends; 0: never. */
+/* Returns the subscription's auto-unsubscribe limit, or 0 if it has none. */
 static uint32_t limit_of(const struct sub *sub)
 {
     return delivery_kind(sub) == DELIVERY_CLIENT ? sub->max : 0;
@@ -193,7 +195,7 @@ bool client_view_add_subs(struct client_view *v, const struct client *c, size_t 
     if (b == NULL)
         return false;
     struct outbox *o = (struct outbox *)(uintptr_t)&c->conn.out;
-    outbox_lock(o); /* deliveries count under it */
+    outbox_lock(o); /* Deliveries update the counts under this lock. */
     client_settle(o);
     for (size_t i = 0; i < n; i++) {
         b->subs[i].delivered = subs[i]->delivered;
@@ -230,7 +232,7 @@ uint64_t client_sub_look(const struct sub *sub, struct client_sub_view *v)
     return c->cid;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct client_view *client_view_ref(struct client_view *v)
 {

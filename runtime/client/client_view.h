@@ -1,8 +1,8 @@
-/* client_view.h: what monitoring shows of a connection: a copy that outlives it.
+/* client_view.h: a snapshot of a connection for monitoring, which can outlive the connection.
  *
- * The connection's loop makes a view; from then on any thread may read it. It is counted, since a closed
- * connection's view stands in the ring (closed.h) and in answers at the same time. Nothing secret is in it:
- * a token is shown as "[REDACTED]", and passwords and signatures are left out.
+ * The connection's loop makes a view; from then on any thread may read it. It is reference-counted, because a
+ * closed connection's view can be in the ring (closed.h) and in monitoring replies at the same time. It
+ * contains no secrets: a token is shown as "[REDACTED]", and passwords and signatures are left out.
  *
  * Subscriptions come in blocks, so that a connection with a million of them is copied in many turns. Facts:
  * docs/spec/monitoring-events.md 7.3 and 7.5. */
@@ -16,7 +16,7 @@
 /* A certificate that a client has sent. */
 struct client_cert_view {
     struct client_cert_view *next;
-    char spki[65], whole[65]; /* SHA-256 of its key and of all of it, in hex */
+    char spki[65], whole[65]; /* The SHA-256 of the public key and of the whole certificate, in hex. */
     size_t subject_len;
     char subject[];
 };
@@ -37,35 +37,39 @@ struct client_view {
     atomic_uint refs;
     uint64_t cid;
     int64_t start, last_active; /* ns of Unix time */
-    int64_t stop;               /* the same; 0: it is open */
+    int64_t stop;               /* ns of Unix time; 0 while the connection is open. */
     enum close_reason reason;
-    slice left;                /* of a leaf node: the reason in words */
+    slice left;                /* For a leaf connection, the close reason as text. */
     int64_t uptime, idle, rtt; /* ns; rtt 0: not measured */
     uint16_t port;
     enum client_kind kind;
     bool tls_first;
-    bool leaf;        /* a leaf node or hub, made by the fabric or who looks at it: it has no `kind` */
+    /* The view is of a leaf connection, to a leaf node or a hub. `kind` does not apply then. */
+    bool leaf;
     uint64_t pending; /* bytes */
     uint64_t in_msgs, in_bytes, out_msgs, out_bytes, stalls;
     struct rate_view rate;
     uint64_t sub_count;
     slice ip, name, mqtt_client, lang, version, tls_version, tls_cipher, user, account;
-    slice jwt, issuer_key, account_tag; /* operator mode; account_tag: its name else */
-    slice oidc_issuer;                  /* empty: no OIDC token has admitted it */
-    size_t oidc_rule;                   /* that has decided, from 1 */
-    int64_t oidc_expires;               /* Unix seconds */
-    slice tags;                         /* of its JWT, as a JSON array; empty: none */
-    slice proxy;                        /* key of the trusted proxy that it came through */
-    struct client_sub_block *subs;      /* what was copied of them */
-    struct client_cert_view *cert;      /* client_view_add_cert; NULL: none */
+    /* Set in operator mode. Otherwise account_tag is the account's name. */
+    slice jwt, issuer_key, account_tag;
+    slice oidc_issuer;             /* empty: no OIDC token has admitted it */
+    size_t oidc_rule;              /* The number, from 1, of the OIDC rule that admitted the client. */
+    int64_t oidc_expires;          /* Unix seconds */
+    slice tags;                    /* The tags of the user JWT as a JSON array, or empty. */
+    slice proxy;                   /* key of the trusted proxy that it came through */
+    struct client_sub_block *subs; /* The subscriptions that have been copied so far. */
+    struct client_cert_view *cert; /* client_view_add_cert; NULL: none */
     uint8_t strings[];
 };
 
-/* [the client's loop] Without subscriptions. One reference is the caller's; NULL when out of memory. */
+/* [the client's loop] Returns a view without subscriptions, or NULL on allocation failure. The caller owns
+ * one reference. */
 struct client_view *client_view_new(const struct client *c);
 
-/* [the client's loop] Copy CLIENT_VIEW_SUBS more of its subscriptions. *at is 0 at first; when subscriptions
- * come or go between the calls, some may be missed or seen twice. false: there are no more, or no memory. */
+/* [the client's loop] Copies up to CLIENT_VIEW_SUBS more subscriptions into the view. The cursor *at starts
+ * at 0. If subscriptions change between calls, some may be missed or copied twice. Returns false if there are
+ * no more, and on allocation failure. */
 bool client_view_add_subs(struct client_view *v, const struct client *c, size_t *at);
 
 /* [the client's loop] Adds the certificates that the client has sent. */
@@ -76,20 +80,20 @@ void client_view_drop(struct client_view *v); /* NULL is allowed */
 
 /* [loop] The client that this connection is, if it is one and not closing; else NULL. */
 struct client *client_of_conn(struct net_conn *conn);
-/* [the client's loop] What the search for connections compares, without a copy. */
+/* [the client's loop] The fields by which a search filters connections. Nothing is copied. */
 struct client_key {
     uint64_t cid;
     const struct account *account; /* NULL: none yet */
-    slice user;                    /* "" when it named nobody; good for this turn */
+    slice user;                    /* Empty if the client named no user. Valid for this turn. */
     slice mqtt_client;             /* its client id, when it speaks MQTT */
 };
 void client_key(const struct client *c, struct client_key *key);
-/* [the client's loop] The numbers of a view alone; its strings stay as they are. */
+/* [the client's loop] Updates the view's numeric fields, and leaves its strings unchanged. */
 void client_view_numbers(struct client_view *v, const struct client *c);
-/* [the client's loop] Has it a subscription that has a literal in common with the pattern? */
+/* [the client's loop] Returns whether any subscription of the client overlaps the pattern. */
 bool client_overlaps(const struct client *c, slice pattern);
-/* [any, while the subscription is listed] Look at one; its strings stay where they are. Returns the cid of
- * the client behind it; 0: there is none. */
+/* [any, while the subscription is listed] Fills in the view of one subscription, without copying its strings.
+ * Returns the cid of the client that owns it, or 0 if it is not a client's. */
 uint64_t client_sub_look(const struct sub *sub, struct client_sub_view *v);
 
 #endif

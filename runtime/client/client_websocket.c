@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-/* Values that the handshake carried, in one block. */
+/* The cookie values of the WebSocket handshake, in one allocation. */
 struct client_cookies {
     slice values[WEBSOCKET_COOKIES];
     uint8_t text[];

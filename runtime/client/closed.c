@@ -5,7 +5,7 @@
 struct closed_ring {
     pthread_mutex_t lock;
     size_t max, first, count; /* `first` is the oldest */
-    size_t subs;              /* of all views here */
+    size_t subs;              /* The number of subscriptions in all views of the ring. */
     struct client_view *views[];
 };
 
@@ -26,7 +26,7 @@ static size_t subs_of(const struct client_view *v)
     return v->subs == NULL ? 0 : v->subs->count; /* one block at most is kept */
 }
 
-/* Takes the oldest out; lock held. */
+/* Removes the oldest view and returns it. The caller holds the lock. */
 static struct client_view *drop_first(struct closed_ring *r)
 {
     struct client_view *v = r->views[r->first];

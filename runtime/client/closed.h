@@ -19,8 +19,8 @@ void closed_ring_free(struct closed_ring *r); /* NULL is allowed */
 /* Takes over the caller's reference. */
 void closed_ring_add(struct closed_ring *r, struct client_view *v);
 
-/* All of them, oldest first, with a reference each, in an array to be freed by the caller. NULL: there are
- * none (*count is 0) or there is no memory (*count is not). */
+/* Returns all views, oldest first, each with a reference, in an array that the caller frees. Returns NULL if
+ * there are none (*count is 0), and on allocation failure (*count is not 0). */
 struct client_view **closed_ring_all(struct closed_ring *r, size_t *count);
 
 #endif

@@ -1,8 +1,8 @@
-/* guesses.h: slows down the guessing of passwords and tokens, and refuses nobody.
+/* guesses.h: slows down the guessing of passwords and tokens, without refusing any login.
  *
  * An address may fail GUESSES_FREE times for a user name, and regains one attempt each second. Beyond that,
- * its logins for that name wait for GUESS_DELAY_NS before they are checked. Right ones wait too, because a
- * quick reply would otherwise give the verdict away. Pairs whose hashes collide share their attempts.
+ * its logins for that name wait for GUESS_DELAY_NS before they are checked. Correct logins wait too, because
+ * a quick reply would otherwise give the verdict away. Pairs whose hashes collide share their attempts.
  *
  * Any thread may use the table. It starts as {0}. Times are monotonic ns. */
 #ifndef CLIENT_GUESSES_H

@@ -11,7 +11,8 @@ struct client;
 /* Returns true if the line has been counted, and the caller must not write it. Lines are equal if they have
  * the same `peer`, which is an address without a port or a user, and the same text. */
 bool log_peer_repeats(struct client_host *h, enum log_level level, const char *peer, slice text);
-/* Does the same for a line about a client. After its login, its name and user belong to the peer. */
+/* Like log_peer_repeats, for a line about a client. After the login, the client's name and user count as part
+ * of `peer`. */
 bool log_client_repeats(struct client *c, enum log_level level, slice text);
 
 #endif

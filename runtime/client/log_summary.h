@@ -15,7 +15,7 @@ enum { LOG_SUMMARY_ADDRESSES = 4 };
 struct log_summary { /* private */
     struct net_task task;
     struct net_timer timer;
-    struct latch lock; /* of the rest */
+    struct latch lock; /* Guards the fields below. */
     bool due;          /* the task is posted, or the timer armed */
     struct log_summary_row {
         char address[INET6_ADDRSTRLEN];

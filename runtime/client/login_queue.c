@@ -3,7 +3,7 @@
 #include "base/duration.h"
 #include "client/guesses.h"
 
-#define RETRY_NS    (NS_PER_SECOND / 100) /* after the job pool was full */
+#define RETRY_NS    (NS_PER_SECOND / 100) /* The delay until a retry after the job pool was full. */
 #define IN_ORDER_NS NS_PER_SECOND
 #define VERIFIED_NS (60 * NS_PER_SECOND)
 #define RUNNING_MAX 4 /* as many as the job pool has threads */

@@ -3,8 +3,8 @@
  * A few checks run as jobs at a time, and the accounts take turns, so a burst of one account delays another
  * account's login by a few checks. The queue refuses nothing; each connection has at most one entry. When an
  * account's oldest login has waited for a second, its newest goes first: clients give up after a few seconds,
- * and in order of arrival only those that have given up would be served. A password that was verified within
- * the last minute is not hashed again.
+ * so in order of arrival the queue would serve only clients that have already given up. A password that was
+ * verified within the last minute is not hashed again.
  *
  * All calls are made on the owning loop. A queue starts as {0}. */
 #ifndef CLIENT_LOGIN_QUEUE_H
@@ -23,8 +23,9 @@ enum {
 
 /* The caller sets the first four members, and keeps the entry until `done` is called. */
 struct login_entry {
-    struct auth *auth; /* with the verdict AUTH_WORK */
-    /* Is called in a later turn, once. It continues with auth_finish, unless the entry has timed out. */
+    struct auth *auth; /* The check to run, whose verdict must be AUTH_WORK. */
+    /* Called once, in a later turn. The callback continues with auth_finish, unless the entry has timed
+     * out. */
     void (*done)(void *ctx);
     void *ctx;
     bool recheck;   /* the peer is already logged in: the entry has a lane of its own and never times out */
@@ -58,8 +59,8 @@ struct login_queue {
 };
 
 void login_queue_add(struct login_queue *q, struct net_loop *loop, struct login_entry *e);
-/* Only calls `done`, after GUESS_DELAY_NS (guesses.h). Returns false on allocation failure, and then keeps
- * nothing. */
+/* Calls the entry's `done` after GUESS_DELAY_NS (guesses.h), without running a check. Returns false on
+ * allocation failure, and the entry is then not queued. */
 bool login_queue_delay(struct login_queue *q, struct net_loop *loop, struct login_entry *e);
 /* Calls `done` for the entries that still wait. Their connections must have closed. */
 void login_queue_stop(struct login_queue *q);

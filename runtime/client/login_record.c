@@ -110,9 +110,9 @@ static struct credentials credentials_of(struct client_host *h, const struct use
     return (struct credentials){single->user, single->token.len > 0 ? single->token : single->password};
 }
 
-/* Sets `password` and `key`. A plaintext password needs a secret key, which ends with the process. The salt
- * of a bcrypt hash is secret enough, but each server may have another one, so its key is the server's name.
- */
+/* Sets the record's `password` and `key`. The digest of a plaintext password is keyed with a secret that
+ * lasts only for this process. For a bcrypt hash the salt is secret enough, but it may differ between
+ * servers, so the key is the server's name. */
 static bool digest_password(struct client_host *h, struct credentials c, bool bcrypt, struct record *r)
 {
     const slice parts[] = {bcrypt ? client_settings(h)->info.server_name
@@ -207,7 +207,8 @@ static const char *check_defaults(const struct login_record_check *c, const stru
     return allowed ? NULL : forbidden;
 }
 
-/* The account of a presented JWT may not be loaded, and a leaf node that shares a store may not have any. */
+/* Returns why the stored JWT's user may no longer publish, or NULL. The check is marked incomplete if the
+ * account is not loaded, which can happen for a presented JWT, or on a leaf node that shares a store. */
 static const char *check_jwt_user(struct login_record_check *c, const struct accounts *t,
                                   const struct stored_jwt *j, bool gives_permissions)
 {

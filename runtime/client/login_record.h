@@ -20,7 +20,7 @@ bool login_record_write(const struct client *c, bool is_leaf, struct codec_out *
 
 struct login_record_check {
     struct client_host *host;
-    const struct account *account; /* in which the message is to be published */
+    const struct account *account; /* The account in which the message is to be published. */
     slice subject;
     slice record; /* untrusted; may be empty */
     slice user;

@@ -18,7 +18,7 @@ static size_t text_size(const struct codec_json_strings *s)
     return size;
 }
 
-/* One after the other, from `items` on; their texts at *text. */
+/* Stores this server's addresses and then the others' in `items`, and copies their texts to *text. */
 static struct client_url_list fill_list(slice *items, uint8_t **text, const struct codec_json_strings *own,
                                         const struct codec_json_strings *others)
 {
@@ -71,7 +71,7 @@ static void tell_clients(struct net_loop *l, void *changed)
     client_each(l, tell_client, changed);
 }
 
-/* Own addresses are told when others are known, or have been. */
+/* Returns the own addresses to advertise: none, unless other servers are known or have been. */
 static struct codec_json_strings to_tell(const struct codec_json_strings *own,
                                          const struct codec_json_strings *others,
                                          const struct client_url_list *before)
@@ -84,7 +84,8 @@ bool client_set_urls(struct client_host *h, struct epoch_reader *r, slice cluste
                      const struct client_places *own, const struct client_places *others)
 {
     static const struct client_urls none = {0};
-    static int changes[] = {0, PLAIN, WEBSOCKET, PLAIN | WEBSOCKET}; /* they outlive this call */
+    /* Static, because the loops read the value after this call has returned. */
+    static int changes[] = {0, PLAIN, WEBSOCKET, PLAIN | WEBSOCKET};
     struct client_urls *old = atomic_load_explicit(&h->urls, memory_order_relaxed);
     const struct client_urls *before = old == NULL ? &none : old;
     const struct client_places told = {.plain = to_tell(&own->plain, &others->plain, &before->plain),

@@ -1,8 +1,8 @@
-/* urls.h: what INFO says of the cluster: its name, and where else clients may go (connect_urls): those of
- * WebSocket to the WebSocket ports, the others to those for clients.
+/* urls.h: the cluster's name and the client addresses that INFO advertises (connect_urls). WebSocket clients
+ * get the addresses of the WebSocket ports, and other clients those of the client ports.
  *
- * This server's own addresses come first; a notice of lame duck mode leaves them out. Nothing is said while
- * no other server has been known. A set is immutable and replaced as a whole. */
+ * This server's own addresses come first; a notice of lame duck mode leaves them out. No addresses are
+ * advertised until another server has become known. A set is immutable and replaced as a whole. */
 #ifndef CLIENT_URLS_H
 #define CLIENT_URLS_H
 
@@ -26,13 +26,14 @@ struct client_urls {
     slice items[];
 };
 
-/* [any, online] From now on clients are told these; those that understand it hear at once when addresses have
- * changed. false without memory: nothing has changed, or not all have heard. */
+/* [any, online] Replaces the advertised addresses. If they have changed, clients that support asynchronous
+ * INFO get one at once. Returns false on allocation failure: then nothing has changed, or not all clients
+ * were notified. */
 bool client_set_urls(struct client_host *h, struct epoch_reader *r, slice cluster,
                      const struct client_places *own, const struct client_places *others);
-/* [online] Add it to an INFO, as connect_urls and ws_connect_urls. */
+/* [online] Sets the cluster name, connect_urls and ws_connect_urls of an INFO. */
 void client_urls_fill(const struct client_host *h, bool lame_duck, struct codec_info *info);
-/* When the loops are gone. */
+/* Frees the addresses. Call it after the loops have ended. */
 void client_free_urls(struct client_host *h);
 
 #endif

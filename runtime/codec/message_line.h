@@ -1,12 +1,15 @@
-/* message_line.h: ends the machines of grammar/message_common.rl. Not installed; pure but for its arguments.
- */
+/* message_line.h: the macros that finish a message in the fast-path state machines of
+ * grammar/message_common.rl. The header is not installed, and the macros change only their arguments.
+ *
+ * Tests: test_codec_message_line */
 #ifndef CODEC_MESSAGE_LINE_H
 #define CODEC_MESSAGE_LINE_H
 
 #include "codec/line_private.h"
 #include <midge/client.h>
 
-/* codec_client_next and codec_server_next without those machines. They read any line, cut anywhere. */
+/* Like codec_client_next and codec_server_next, without the fast-path machines. They parse any line, however
+ * the input is split. */
 enum codec_rc codec_client_next_general(struct codec_client *p, slice *in, struct codec_client_event *ev);
 enum codec_rc codec_server_next_general(struct codec_server *p, slice *in, struct codec_server_event *ev);
 

@@ -76,7 +76,7 @@ static enum codec_refusal check_publish(const struct codec_mqtt_publish *p, uint
         return CODEC_REFUSED_QOS;
     if (p->qos == 0 && p->dup)
         return CODEC_REFUSED_FLAGS;
-    if (p->topic.len == 0 && version != 5) /* an alias would be omitted */
+    if (p->topic.len == 0 && version != 5) /* Only MQTT 5 can replace the topic with an alias. */
         return CODEC_REFUSED_TOPIC;
     enum codec_refusal why = check_string(p->topic, true);
     return why != CODEC_ACCEPTED ? why : payload_check(p->payload_complete, p->payload, p->size, 0);

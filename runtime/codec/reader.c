@@ -1,9 +1,9 @@
 /* reader.c: collects whole messages for any of the parsers.
  *
- * The parser always looks at the current message from its first byte: in the caller's piece, or in the buffer
- * once a piece has ended inside it. The buffer takes only bytes that surely belong to that message, so it is
- * empty again after each one and nothing is ever moved. A message whose payload came later than its head is
- * parsed once more when it is complete, so that one event has all of it. */
+ * The parser always looks at the current message from its first byte: in the caller's chunk of input, or in
+ * the buffer once a chunk has ended inside the message. The buffer takes only bytes that surely belong to
+ * that message, so it is empty again after each one and nothing is ever moved. A message whose payload came
+ * later than its head is parsed once more when it is complete, so that one event has all of it. */
 #include "codec/reader_private.h"
 
 enum { WRONG_PROTOCOL = CODEC_READER_TOO_LARGE - 1 };
@@ -23,7 +23,7 @@ static enum codec_rc fail(struct codec_reader *r, int kind)
     return CODEC_ERROR;
 }
 
-/* Moves up to n bytes from the piece to the buffer. */
+/* Moves up to n bytes from the input to the buffer. */
 static void hold(struct codec_reader *r, slice *in, size_t n)
 {
     slice bytes = slice_first(slice_first(*in, n), r->cap - r->held);
@@ -33,14 +33,14 @@ static void hold(struct codec_reader *r, slice *in, size_t n)
     *in = slice_from(*in, bytes.len);
 }
 
-/* Returns how many bytes of a piece surely belong to a line that has not ended. */
+/* Returns how many bytes of the input surely belong to the unfinished line. */
 static size_t rest_of_line(slice in)
 {
     const uint8_t *lf = memchr(in.ptr, '\n', in.len);
     return lf == NULL ? in.len : (size_t)(lf - in.ptr) + 1;
 }
 
-/* Consumes what the parser has consumed. */
+/* Advances the input past the parsed message, and resets the buffer. */
 static enum codec_rc finish(struct codec_reader *r, slice *in)
 {
     if (r->held == 0)

@@ -1,5 +1,7 @@
 /* reader_private.h: between reader.c, which collects messages, and the protocols. Each protocol has its own
- * file, so that a program links only the parser that it uses. Not installed. */
+ * file, so that a program links only the parser that it uses. Not installed.
+ *
+ * Tests: test_codec_reader */
 #ifndef CODEC_READER_PRIVATE_H
 #define CODEC_READER_PRIVATE_H
 
@@ -16,7 +18,8 @@ enum reader_found {
 
 struct reader_step {
     enum reader_found found;
-    /* READER_MORE: bytes that are missing at least, or 0 in a line. READER_HEAD: the payload's size. */
+    /* For READER_MORE, the least number of missing bytes, or 0 inside a line. For READER_HEAD, the payload's
+     * size. */
     size_t size;
 };
 

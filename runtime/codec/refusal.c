@@ -1,5 +1,5 @@
-/* refusal.c: the sentences of refusals. They have their own file, so that only programs that use them link
- * them. */
+/* refusal.c: the texts for enum codec_refusal. They have their own file, so that only programs that use them
+ * link them. */
 #include <midge/refusal.h>
 
 const char *codec_refusal_text(enum codec_refusal refusal)

@@ -1,7 +1,7 @@
 /* topic.c: MQTT topics and filters as NATS subjects, and back.
  *
- * The rows of the mapping that the Go server has never put a single slash before a digit. So the escapes are
- * reversible, and change no topic that the Go server can carry. */
+ * The Go server's mapping never puts a single slash before a digit. So an escape, which is a slash and two
+ * hexadecimal digits, is reversible, and changes no topic that the Go server can carry. */
 #include "codec/mqtt_body.h"
 #include "codec/topic_text.h"
 #include "codec/utf8.h"
@@ -64,7 +64,7 @@ static inline void put(struct subject_text *s, uint8_t byte)
     s->last = byte;
 }
 
-/* A separator: between two levels a dot, and an empty level beside it is a slash. */
+/* Writes the dot for a topic's level separator. An empty level next to it is written as a slash. */
 static inline void put_separator(struct subject_text *s, slice topic, size_t at)
 {
     bool after_empty = at == 0 || s->last == '.';
@@ -80,7 +80,7 @@ static inline bool put_subject(struct subject_text *s, slice topic, bool filter)
 {
     for (size_t i = 0; i < topic.len; i++) {
         uint8_t b = topic.ptr[i];
-        if (b > '>' && b != 0x7f) { /* letters, above all */
+        if (b > '>' && b != 0x7f) { /* the common case: letters */
             put(s, b);
         } else if (b == '+' || b == '#') {
             if (!filter)
@@ -222,8 +222,8 @@ enum codec_refusal codec_topic_filter_to_subject(struct codec_out *out, slice fi
     return to_subject(out, filter, true);
 }
 
-/* A stray slash makes a subject a second spelling of a topic, which permissions about the first would not
- * cover. So the topic must lead back to the subject. */
+/* Converts a subject to a topic, which must convert back to the same subject. Otherwise a stray slash would
+ * give a topic a second subject, which the permissions on the first do not cover. */
 static enum codec_refusal to_topic(struct codec_out *out, slice subject, bool filter)
 {
     size_t start = out->len, len = topic_of(subject, filter, NULL);

@@ -24,7 +24,8 @@ enum transform_function {
     TRANSFORM_UNKNOWN,
 };
 
-/* Takes `{{name(` off the front of *token. TRANSFORM_UNKNOWN, with nothing taken, when that is not there. */
+/* Removes `{{name(` from the front of *token and returns that function. Returns TRANSFORM_UNKNOWN, and
+ * removes nothing, if the token does not begin so. */
 enum transform_function transform_lex(slice *token);
 
 #endif

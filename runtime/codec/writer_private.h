@@ -4,7 +4,8 @@
 
 #include <midge/writer.h>
 
-/* Ends a message that began when out->len was `start`. Takes it back if it is refused or did not fit. */
+/* Ends a message that began when out->len was `start`. Removes it from the output if it is refused or did not
+ * fit. */
 static inline enum codec_refusal writer_finish(struct codec_out *out, size_t start, enum codec_refusal why)
 {
     if (why == CODEC_ACCEPTED && !codec_out_ok(out))

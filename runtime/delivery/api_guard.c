@@ -117,12 +117,13 @@ bool api_guard_follow(struct delivery *d, struct account *a, slice subject)
         return false;
     unsigned budget = STEPS_MAX;
     subject = reply_prefix_strip(subject);
-    /* The server's own replies are not mapped, so a mapping away from the API excuses nothing. */
+    /* The subject itself is checked too, because the server's own replies are not mapped. So a mapping away
+     * from the API does not make it safe. */
     return api_guard_is_call(subject) ||
            !stays_away(&(struct arrival){d, a, NULL, &budget}, account_share(a), subject);
 }
 
-/* ---- messages that are no requests ---- */
+/* ---- messages that are not requests ---- */
 
 bool api_guard_withhold_call(struct delivery *d, struct account *a, slice subject)
 {
@@ -143,7 +144,7 @@ bool api_guard_needs_mark(const struct origin *from, const struct message *m)
 {
     static const char *const servers_own[] = {"$NRG.", "$JSC.",      "$SYS.",         "$MQTT.",
                                               "_GR_.", "$JS.EVENT.", "$JS.ACK.$MQTT", NULL};
-    /* Its reply subject shows a delivery for what it is. */
+    /* A consumer's delivery needs no mark, because its ack reply subject identifies it. */
     return api_guard_is_unrequested(from) && !api_guard_is_inbox(m->subject) &&
            !slice_starts(m->reply, SLICE_LIT("$JS.ACK.")) && !starts_with_any(m->subject, servers_own);
 }

@@ -1,23 +1,26 @@
 /* api_guard.h: keeps everything but requests away from the JetStream API.
  *
  * The API cannot tell a request from a reply, a delivery or a republished message that is routed on one of
- * its subjects. Whoever chooses such a subject would act with the rights of the server or of a responder. Two
- * checks prevent that (docs/internals/prefixes.md):
+ * its subjects. A client that chooses such a subject would act with the permissions of the server or of a
+ * responder. Two checks prevent that (docs/internals/prefixes.md):
  *
  *   api_guard_leads_there   A client or leaf node may not name a reply subject that leads to the API.
  *   api_guard_withholds     A message that is no request is dropped as soon as its subject is the API's.
  *
- * The functions run on the publisher's loop, and keep nothing. */
+ * The functions run on the publisher's loop, and keep nothing.
+ *
+ * Tests: test_api_guards, test_prefixes */
 #ifndef DELIVERY_API_GUARD_H
 #define DELIVERY_API_GUARD_H
 
 #include "delivery/delivery.h"
 
 /* [any] Returns whether the subject, without gateway prefixes, is a call of the API in any domain. Acks, flow
- * control and the keys and objects of another domain are none. */
+ * control, and the KV and object subjects of another domain do not count as calls. */
 bool api_guard_is_call(slice subject);
 
-/* Returns whether clients or servers use the subject only as an inbox, which nobody maps or imports. */
+/* Returns whether the subject is an inbox of a client or a server. Such subjects are not mapped or
+ * imported. */
 static inline bool api_guard_is_inbox(slice subject)
 {
     return slice_starts(subject, SLICE_LIT("_INBOX")) || slice_starts(subject, SLICE_LIT("_R_."));
@@ -31,7 +34,8 @@ static inline bool api_guard_leads_there(struct delivery *d, struct account *a, 
     return subject.len > 0 && !api_guard_is_inbox(subject) && api_guard_follow(d, a, subject);
 }
 
-/* Returns whether nobody has sent the message as a request. */
+/* Returns whether the message is something other than a request: a reply, a delivery or a republished
+ * message. */
 static inline bool api_guard_is_unrequested(const struct origin *from)
 {
     return from->unrequested || (from->from == FROM_INTERNAL && !from->calls_api);
@@ -47,8 +51,8 @@ static inline bool api_guard_withholds(struct delivery *d, const struct origin *
            api_guard_withhold_call(d, a, subject);
 }
 
-/* Returns whether another server must be told that the message is no request, because the mappings or imports
- * beyond a leaf connection could turn its subject into a call. */
+/* Returns whether the message must be marked as a non-request for another server, because the mappings or
+ * imports beyond a leaf connection could turn its subject into an API call. */
 bool api_guard_needs_mark(const struct origin *, const struct message *);
 
 #endif

@@ -36,7 +36,7 @@ static const struct codec_json_field fields[] = {
 const struct codec_json_table client_info_table =
     CODEC_JSON_TABLE("server.ClientInfo", struct client_info, fields);
 
-/* What decides where a request goes, and what it may do. A client cannot choose the size of these. */
+/* The fields that decide where a request goes and what it may do. A client cannot choose their size. */
 static const struct codec_json_field essential_fields[] = {
     ROW(id, "id", CODEC_JSON_T_UINT),
     TEXT(account, "acc"),

@@ -38,7 +38,7 @@ extern const struct codec_json_table client_info_table;
  * it omits the fields that only describe the client, such as its name and tags. */
 enum { CLIENT_INFO_ROOM = 8192 };
 bool client_info_read(slice hdr, struct client_info *info, uint8_t room[CLIENT_INFO_ROOM]);
-/* Does the same with the header's value. A field that it lacks keeps its value in `*info`. */
+/* Like client_info_read, for the header's value. A field that the JSON lacks keeps its value in `*info`. */
 bool client_info_parse(slice json, struct client_info *info, uint8_t room[CLIENT_INFO_ROOM]);
 
 #endif

@@ -11,7 +11,7 @@
 
 #include <stdlib.h>
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static bool init_one(struct delivery *d, struct delivery_host *h, unsigned slot)
 {
@@ -88,7 +88,8 @@ const struct sublist_result *delivery_match(struct delivery *d, struct account *
     return match(d, a, subject);
 }
 
-/* The connections that this message is to be sent to; made when the first one is met. */
+/* Adds a peer, and optionally a queue group, to the receivers of the current message. The list is allocated
+ * at its first use. Returns false on allocation failure. */
 static bool collect(struct delivery *d, struct delivery_peer *to, const slice *group)
 {
     struct peer_list **list = &d->levels[d->depth].peers;
@@ -127,7 +128,8 @@ static enum delivery_verdict serve(struct delivery *d, struct origin *from, stru
 
 const struct delivery_ops delivery_service_ops = {.take = serve};
 
-/* It may be a request that another server waits for, or measures. */
+/* Records the reply subject of a request from another server, for gateway reply mapping and for latency
+ * tracking. */
 static __attribute__((noinline)) void note_reply(struct delivery *d, const struct sub *sub,
                                                  const struct message *m)
 {
@@ -136,7 +138,7 @@ static __attribute__((noinline)) void note_reply(struct delivery *d, const struc
     latency_remote_on_request(d, sub, m);
 }
 
-/* To a subscriber of this server. */
+/* Delivers the message to a local subscriber. */
 static inline enum delivery_verdict hand_over(struct delivery *d, struct origin *from, struct sub *sub,
                                               struct message *m)
 {
@@ -147,7 +149,8 @@ static inline enum delivery_verdict hand_over(struct delivery *d, struct origin 
 
 /* ---- queue groups ---- */
 
-/* Frames of peers say which groups they serve: the others have been served elsewhere. */
+/* Returns whether this server must serve the queue group. A peer's frame names the groups to serve; the
+ * others were served elsewhere. */
 static bool serves(const struct origin *from, slice queue)
 {
     if (from->from == FROM_CLIENT || from->from == FROM_INTERNAL || from->imported || from->answer ||
@@ -160,7 +163,8 @@ static bool serves(const struct origin *from, slice queue)
     return false;
 }
 
-/* A member that counts only when there is no other: one behind a leaf connection. */
+/* Returns whether a remote queue member is chosen only if there is no other. That applies to members across a
+ * leaf connection. */
 static bool is_last_resort(const struct origin *from, const struct sub *s)
 {
     if (delivery_kind(s) == DELIVERY_ROUTE)
@@ -169,8 +173,8 @@ static bool is_last_resort(const struct origin *from, const struct sub *s)
     return !unnamed_counts || peer_of(s)->cluster.len > 0;
 }
 
-/* Is it a subscription of the leaf cluster that the message came from? What an import makes of a message is
- * new to that cluster. */
+/* Returns whether the subscription belongs to the leaf cluster that the message came from. An imported
+ * message does not count, because that cluster has not seen it. */
 static bool is_of_origin(const struct origin *from, const struct sub *s)
 {
     slice sid = sub_sid(s), cluster = from->cluster;
@@ -184,7 +188,8 @@ static bool accepts(struct delivery *d, const struct sub *s, const struct messag
     return ops->accepts == NULL || ops->accepts(d, peer_of(s), m->subject, sub_queue(s));
 }
 
-/* Nobody here has got it: 0. */
+/* Adds the peer of the chosen remote member, if any, to the receivers. Returns 0, the number of local
+ * receivers. */
 static uint32_t choose_remote(struct delivery *d, const struct sub *s)
 {
     if (s != NULL) {
@@ -194,11 +199,13 @@ static uint32_t choose_remote(struct delivery *d, const struct sub *s)
     return 0;
 }
 
-/* Whoever stands behind a row of others must not get their share, too: the walk begins at a member here. */
+/* Returns the index of a random local member, or of any member if none is local. A start at any index would
+ * favor a local member that follows a run of remote ones. */
 static uint32_t start_here(struct delivery *d, const struct sublist_group *g)
 {
     uint32_t here = 0, at = 0;
-    for (int tries = 0; tries < 8; tries++) { /* mostly this is enough, however many they are */
+    /* A few random picks usually find one, without a walk over a large group. */
+    for (int tries = 0; tries < 8; tries++) {
         uint32_t any = sublist_queue_start(g->count, delivery_random(d));
         if (!is_remote(g->members[any]))
             return any;
@@ -227,13 +234,14 @@ static struct sub *requeue_to(struct delivery *d, const struct origin *from, con
             continue;
         if (atomic_load_explicit(&peer_of(s)->requeues, memory_order_relaxed))
             return s;
-        other = other == NULL || (const void *)peer_of(other) == from->self ? s : other; /* the sender last */
+        /* The route that sent the message is the last choice. */
+        other = other == NULL || (const void *)peer_of(other) == from->self ? s : other;
     }
     return other;
 }
 
-/* A message from another server of this cluster goes to a member here, else to one behind a leaf connection,
- * else to another server. Returns the number of members here that got it. */
+/* Delivers a message from a route to a local queue member, else to one across a leaf connection, else to
+ * another server. Returns the number of local members that received it. */
 static uint32_t group_from_route(struct delivery *d, struct origin *from, const struct sublist_group *g,
                                  struct message *m)
 {
@@ -261,8 +269,8 @@ static struct sub *nearer(struct sub *a, struct sub *b)
                : a;
 }
 
-/* One member: a random one, or the next in the circle that can take it. Other clusters are asked when there
- * is none in this one. */
+/* Delivers the message to one member of the group: a random one, or the next that can take it. A gateway is
+ * chosen only if this cluster has no member. Returns the number of local members that received it. */
 static uint32_t deliver_to_group(struct delivery *d, struct origin *from, const struct sublist_group *g,
                                  struct message *m)
 {
@@ -330,7 +338,8 @@ static const struct sublist_group *shared_partner(const struct sublist_result *r
     return found;
 }
 
-/* Serves each such pair as one group, and marks both in `joined`. Without memory they stay separate. */
+/* Serves each NATS group and its shared subscription as one group, and marks both in `joined`. On allocation
+ * failure they stay separate. */
 static uint32_t deliver_to_pairs(struct delivery *d, struct origin *from, const struct sublist_result *r,
                                  bool *joined, struct message *m)
 {
@@ -404,7 +413,8 @@ static __attribute__((noinline)) uint32_t deliver_groups(struct delivery *d, str
     return n;
 }
 
-/* A body made on the way moves the payload: it is put back, as others may look at it. */
+/* The payload pointers of a message before a delivery. A receiver may move the payload into a shared body, so
+ * they are restored afterwards for the publisher. */
 struct payload {
     struct body *body;
     const uint8_t *hdr, *data;
@@ -425,7 +435,8 @@ static inline void restore(struct message *m, const struct payload *before)
     m->data.ptr = before->data;
 }
 
-/* Is it for gateways that have not asked for it? */
+/* Returns whether the message must also go to gateways in optimistic mode, which have not advertised their
+ * interest. */
 static inline bool is_for_gateways(const struct delivery_host *h, const struct origin *from)
 {
     return atomic_load_explicit(&h->gateways_optimistic, memory_order_relaxed) && from->from != FROM_ROUTE &&
@@ -494,8 +505,8 @@ bool delivery_send(struct delivery *d, struct origin *from, struct account *a, s
     return sent;
 }
 
-/* An answer to a request of another cluster: only to there, through a gateway or the hub of this leaf node.
- * Both are subscribed to all such subjects. */
+/* Sends a response to a request from another cluster on its mapped reply subject, through a gateway or this
+ * leaf node's hub. Both subscribe to all such subjects. Returns 0 if the message is no such response. */
 static __attribute__((noinline)) uint32_t answer(struct delivery *d, struct origin *from, struct account *a,
                                                  const struct message *m)
 {
@@ -518,8 +529,8 @@ static __attribute__((noinline)) uint32_t answer(struct delivery *d, struct orig
     return n;
 }
 
-/* May it be an answer of which something is remembered? Measured requests are for two minutes, and others
- * are not to pay for that. */
+/* Returns whether the message may be a response with a recorded reply mapping or latency measurement.
+ * Measurements are kept for two minutes, so the prefix test spares other messages the lookup. */
 static inline bool may_answer(const struct delivery *d, slice subject)
 {
     return atomic_load_explicit(&d->host->reply_map_count, memory_order_relaxed) > 0 ||
@@ -545,7 +556,7 @@ bool delivery_has_interest(struct delivery *d, const struct origin *from, struct
     return is_wanted(d, from, a, subject);
 }
 
-/* What is_wanted has found is in the level's result. */
+/* Publishes to the subscriptions that is_wanted has left in the current level's result. */
 static inline __attribute__((always_inline)) uint32_t publish_matched(struct delivery *d, struct origin *from,
                                                                       struct account *a, struct message *m)
 {
@@ -574,7 +585,8 @@ uint32_t delivery_publish_matched(struct delivery *d, struct origin *from, struc
 
 uint32_t delivery_publish(struct delivery *d, struct origin *from, struct account *a, struct message *m)
 {
-    const struct share *share = m->share != NULL ? m->share : account_share(a); /* before the match */
+    /* The share must be read before the match. */
+    const struct share *share = m->share != NULL ? m->share : account_share(a);
     return delivery_has_interest(d, from, a, share, m->subject) ? publish_matched(d, from, a, m) : 0;
 }
 

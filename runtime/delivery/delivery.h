@@ -14,7 +14,9 @@
  * own short lock. When delivery_publish returns, the message is in the outbox or mailbox of every receiver
  * that accepted it, so a later PONG, +OK or 503 may rely on that.
  *
- * Limit: publishes nest (through imports) at most DELIVERY_DEPTH_MAX deep. */
+ * Limit: publishes nest (through imports) at most DELIVERY_DEPTH_MAX deep.
+ *
+ * Tests: test_delivery, test_imports, test_fabric_sim */
 #ifndef DELIVERY_DELIVERY_H
 #define DELIVERY_DELIVERY_H
 
@@ -101,9 +103,11 @@ struct origin {
     bool no_echo;     /* the publisher's own subscriptions receive nothing */
     bool patient;     /* FROM_INTERNAL: can retry, so it gets DELIVERY_NOT_NOW instead of filling an outbox */
     bool imported;    /* it came from another account through an import */
-    /* These two are for api_guard.h. FROM_INTERNAL: the message is the server's own request. */
+    /* `calls_api` and `unrequested` are for api_guard.h. With FROM_INTERNAL, `calls_api` marks the message as
+     * the server's own request. */
     bool calls_api;
-    /* It is a response through an import, or another server has sent it as a reply, delivery or republish. */
+    /* The message is not a request: it is a response through an import, or another server has sent it as a
+     * reply, delivery or republish. */
     bool unrequested;
     /* For peers: the origin cluster, and the queue groups that the frame names. */
     slice cluster;
@@ -115,8 +119,9 @@ struct origin {
     struct mqtt_capture *capture; /* mqtt_copy.h; NULL: the publisher waits for no stream */
     /* Another cluster's response to a request of this one; it may go wherever there is interest. */
     bool answer;
-    bool
-        requeued; /* another server had no member for it: only its queue groups are left to serve (peers.h) */
+    /* Another server had no queue member for the message, so only its queue groups remain to be served
+     * (peers.h). */
+    bool requeued;
     /* The publishing client, for imports that share client info and for latency tracking; or NULL. */
     const struct origin_client *client;
     /* If not NULL, other servers of the cluster receive the message after the interest already advertised
@@ -203,7 +208,7 @@ struct delivery_service {
     void (*take_run)(struct delivery_service *s, struct delivery *d, struct origin *from,
                      struct message_run run);
 };
-extern const struct delivery_ops delivery_service_ops; /* of DELIVERY_SERVICE */
+extern const struct delivery_ops delivery_service_ops; /* The operations of DELIVERY_SERVICE. */
 
 /* Calls delivery_collect for each gateway that receives the message without a matching subscription. */
 typedef void (*delivery_gateways_fn)(void *ctx, struct delivery *d, struct account *a, slice subject);
@@ -227,8 +232,8 @@ struct delivery_host {
     atomic_bool gateways_optimistic;
     struct reply_notes *reply_map, *measured; /* mapped_reply.h, latency_remote.h */
     _Atomic uint64_t reply_map_count, measured_count;
-    const struct delivery_ops
-        *traced_clients;     /* of DELIVERY_CLIENT, for messages that are traced (msg_trace.h) */
+    /* Replaces the operations of DELIVERY_CLIENT for traced messages (msg_trace.h). */
+    const struct delivery_ops *traced_clients;
     struct imports *imports; /* import.h */
     /* Set while this server brings streams into its cluster. It marks JetStream requests (client_info.h). */
     atomic_bool js_joining;
@@ -261,14 +266,14 @@ struct delivery {
     unsigned slot;         /* the loop's index, for counters and scratch memory */
     struct sublist_scratch *scratch;
     uint64_t rng;
-    uint64_t last_number;    /* of a message (peers.h) */
+    uint64_t last_number;    /* The last number given to a message (peers.h). */
     struct account *account; /* the account of the current message, for statistics; NULL: none */
     unsigned depth;          /* the number of enclosing publishes */
     size_t offers;           /* subscriptions and queue groups that were matched since delivery_begin_read */
     /* The generation of the accounts table whose imports apply to the current message. */
     uint64_t generation;
     const struct import_step *steps;       /* the imports that the message has passed */
-    struct codec_out local_subject;        /* of a stream import */
+    struct codec_out local_subject;        /* The subject of a message after a stream import. */
     struct codec_out mapped_reply;         /* the mapped reply of a response to another cluster */
     const struct delivery_ops *const *ops; /* by kind: those of the host, or of `trace` */
     struct msg_trace *trace;               /* msg_trace.h; NULL: the current message is not traced */
@@ -277,7 +282,7 @@ struct delivery {
     struct delivery_level levels[DELIVERY_DEPTH_MAX];
     const struct sub *served; /* the subscription for which a delivery_service was last called */
     uint64_t kept_from_api;   /* messages that this loop has withheld (api_guard.h) */
-    struct pacing pacing;     /* of the connection that is being read */
+    struct pacing pacing;     /* The pacing state of the connection that is being read. */
 };
 
 /* Initializes a zeroed host for `loops` loops. Returns false on allocation failure. The caller must call

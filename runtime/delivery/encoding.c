@@ -28,7 +28,7 @@ enum encoding encoding_accepted(slice value)
     return has_letters(value, "gzip") ? ENCODING_GZIP : ENCODING_IDENTITY;
 }
 
-/* Both return the length, or 0 without memory. */
+/* pack_snappy and pack_gzip return the compressed length, or 0 on failure. */
 
 static size_t pack_snappy(slice text, uint8_t *to)
 {
@@ -40,7 +40,7 @@ static size_t pack_snappy(slice text, uint8_t *to)
 
 static size_t gzip_bound(size_t len)
 {
-    return compressBound(len) + 18; /* a longer frame than zlib's own */
+    return compressBound(len) + 18; /* The gzip frame is longer than zlib's own. */
 }
 
 static size_t pack_gzip(slice text, uint8_t *to)

@@ -1,5 +1,7 @@
 /* encoding.h: compresses system account responses and message traces as the requester's Accept-Encoding
- * header allows (docs/spec/monitoring-events.md 20.4). The functions may run on any thread. */
+ * header allows (docs/spec/monitoring-events.md 20.4). The functions may run on any thread.
+ *
+ * Tests: test_encoding */
 #ifndef DELIVERY_ENCODING_H
 #define DELIVERY_ENCODING_H
 

@@ -42,7 +42,7 @@ static void publish(struct delivery *d, struct account *a, slice subject, slice 
     const struct share *share = account_share(a);
     struct message m = {.subject = subject, .hdr = hdr, .data = codec_out_slice(json), .blank_reply = true};
     message_sizes(&m, &sizes);
-    /* Of a message in hand, if there is one: */
+    /* Save the state of the message that is being delivered, if any. */
     uint64_t generation = d->generation;
     struct msg_trace *trace = msg_trace_pause(d);
     d->generation = share == NULL ? 0 : share->generation;

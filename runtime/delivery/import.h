@@ -11,7 +11,9 @@
  * of the old one stay until every loop has seen the change. A publish uses one generation from start to
  * end (struct delivery), and imports of other generations refuse it. So no request is lost or duplicated.
  *
- * For stream imports see import_stream.h. See docs/spec/accounts-auth.md 18 to 21. */
+ * For stream imports see import_stream.h. See docs/spec/accounts-auth.md 18 to 21.
+ *
+ * Tests: test_imports, test_share_sim, scenarios_accounts */
 #ifndef DELIVERY_IMPORT_H
 #define DELIVERY_IMPORT_H
 
@@ -34,10 +36,10 @@ struct imports {
     struct accounts_ref *accounts;
     struct import_set *now; /* the current table's subscriptions; owned by the control thread */
     slice server_name;
-    char server_hash[IMPORT_HASH_CHARS]; /* in the reply subject of requests with latency tracking */
+    char server_hash[IMPORT_HASH_CHARS]; /* Appears in the reply subject of requests with latency tracking. */
     pthread_mutex_t answering;           /* held while an account's response subscription is created */
     _Atomic bool sweeping;               /* a loop runs the sweep timer */
-    struct net_loop *sweeper;            /* that loop */
+    struct net_loop *sweeper;            /* The loop that runs the sweep timer. */
     struct net_task arm;                 /* hands the timer from a worker to a connection loop */
     struct net_timer timer;
     _Atomic uint64_t seed; /* for the ids of pull requests that pass several imports; 0: not drawn yet */

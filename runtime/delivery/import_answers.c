@@ -1,4 +1,5 @@
-/* Answers on their way back, and those that never come. */
+/* Routes the responses of imported services back to their requestors, and ends the requests that get no
+ * response. */
 #include "delivery/import_private.h"
 
 #include "account/reply_prefix.h"
@@ -8,7 +9,7 @@
 
 #include <midge/subject.h>
 
-/* ---- asked ---- */
+/* ---- requests ---- */
 
 bool import_is_pull(slice subject)
 {
@@ -41,7 +42,7 @@ static uint64_t choose_id(struct delivery *d, const struct answer_request *r)
     return delivery_random64(d) % ANSWER_IDS + flag;
 }
 
-/* The subject that the responder answers to. */
+/* Writes the `_R_.` reply subject that the responder sees into `text`, and returns it. */
 static slice reply_subject(const struct delivery *d, const struct sub *answers, uint64_t id, bool measured,
                            char text[REPLY_MEASURED_LEN])
 {
@@ -61,7 +62,8 @@ static slice reply_subject(const struct delivery *d, const struct sub *answers, 
 struct answer *import_expect(struct delivery *d, const struct answer_request *r,
                              char text[REPLY_MEASURED_LEN], slice *subject)
 {
-    bool stays = account_share(r->owner) != NULL; /* who left the table settles no more */
+    /* An account that has left the table is no longer swept, so it must get no new entries. */
+    bool stays = account_share(r->owner) != NULL;
     const struct sub *answers =
         stays ? imports_answers_sub(d->host->imports, r->owner, &d->loop->reader) : NULL;
     struct answer *a = answers != NULL ? answer_new(r->requestor, r->reply, r->grant) : NULL, *full;
@@ -90,7 +92,7 @@ struct answer *import_expect(struct delivery *d, const struct answer_request *r,
     return a;
 }
 
-/* ---- answered ---- */
+/* ---- responses ---- */
 
 static bool read_reply_subject(const struct delivery *d, slice subject, uint64_t *id)
 {
@@ -133,7 +135,8 @@ bool import_is_abandoned(const struct delivery *d, struct account *owner, slice 
     return read_own_reply(d, owner, reply, &id) && !answers_has(&owner->answers, id);
 }
 
-/* An answer may want one in turn: then both change their places. */
+/* If the response has a reply subject of its own, adds an entry for it with the two accounts swapped, and
+ * replaces m->reply. Returns false if that fails. */
 static bool ask_back(struct delivery *d, struct account *owner, const struct answer *a, struct message *m,
                      char text[REPLY_MEASURED_LEN], struct answer **back)
 {
@@ -152,14 +155,15 @@ static bool ask_back(struct delivery *d, struct account *owner, const struct ans
     return *back != NULL;
 }
 
-/* The requestor gets it as it is; it does not become a request through the same export. */
+/* Publishes the response in the requestor's account, and returns the number of receivers. It cannot become a
+ * request through the same export. */
 static uint32_t pass_on(struct delivery *d, struct origin *from, struct account *owner,
                         const struct answer *a, const struct message *m)
 {
     char text[REPLY_MEASURED_LEN];
     struct answer *back;
     struct message there = {.subject = a->reply,
-                            .shown = m->shown, /* of what a consumer delivers */
+                            .shown = m->shown, /* the stored subject of a consumer's delivery */
                             .reply = m->reply,
                             .hdr = m->hdr,
                             .data = m->data,
@@ -191,9 +195,10 @@ enum delivery_verdict import_answer(struct delivery *d, struct origin *from, str
     uint64_t id;
     struct answer *a =
         read_reply_subject(d, m->subject, &id) ? answers_find(&owner->answers, id, d->loop->now) : NULL;
-    if (a == NULL) /* late, or the second one: nobody waits for it */
+    if (a == NULL) /* The response is late or a duplicate, so no requestor waits for it. */
         return from->patient ? DELIVERY_NO : DELIVERY_YES;
-    if (a->latency != NULL) { /* then it wants one answer, and is ours alone */
+    /* A measured request is a singleton, so the entry has left the table and no other thread uses it. */
+    if (a->latency != NULL) {
         latency_on_response(d, a->latency, from, m->subject);
         a->latency = NULL;
     }
@@ -212,7 +217,7 @@ enum delivery_verdict import_answer(struct delivery *d, struct origin *from, str
     return verdict;
 }
 
-/* ---- never answered ---- */
+/* ---- requests without a response ---- */
 
 void import_cancel_pull(struct delivery *d, struct account *owner, const struct answer *a)
 {

@@ -16,7 +16,7 @@ void import_describe_client(const struct delivery *d, const struct origin_client
         return;
     }
     *out = all;
-    if (all.start.len > 0) /* it may stand in the struct itself */
+    if (all.start.len > 0) /* `start` may point into the local struct's start_text. */
         out->start = slice_make(out->start_text, all.start.len);
     out->server = d->host->imports->server_name;
 }
@@ -45,7 +45,8 @@ static void describe(const struct delivery *d, const struct origin *from, const 
                                      .server = detailed ? d->host->imports->server_name : SLICE_EMPTY};
 }
 
-/* In a chain of imports the header of the first one is carried on. A leaf node is always named itself. */
+/* Builds the client info for the request. In a chain of imports, the first import's header is kept, except
+ * that a leaf connection is always described itself. */
 static void gather(const struct delivery *d, const struct origin *from, const struct service_import *im,
                    const struct message *m, struct client_info *info, uint8_t room[CLIENT_INFO_ROOM])
 {
@@ -56,9 +57,10 @@ static void gather(const struct delivery *d, const struct origin *from, const st
     if (!known || is_leaf(from)) {
         describe(d, from, im, shared, info);
         info->reply = reply;
+        /* Fast batch publishes (reply subjects that end in $FI) need the original reply subject. */
         if (reply.len == 0 && m->reply.len >= 4 &&
             slice_eq_str(slice_from(m->reply, m->reply.len - 4), ".$FI"))
-            info->reply = m->reply; /* batches that are acknowledged on the way need it */
+            info->reply = m->reply;
     }
     info->checked = im->exporter->account->system ? import_checked(from, m) : SLICE_EMPTY;
     info->joining = im->exporter->account->system && atomic_load(&d->host->js_joining);

@@ -6,21 +6,22 @@
 #include <stdlib.h>
 
 struct latency {
-    struct account *exporter; /* whose table holds the answer's entry */
-    int64_t began, rtt;       /* ns, monotonic; of the requestor */
-    slice subject;            /* of the metric */
+    struct account *exporter; /* The account whose table holds the pending response. */
+    int64_t began, rtt;       /* The monotonic start time, and the requestor's round-trip time, in ns. */
+    slice subject;            /* The subject on which the metric is published. */
     slice requestor, header;  /* JSON, may be empty */
     uint8_t bytes[];
 };
 
-/* ---- which ---- */
+/* ---- sampling ---- */
 
 static bool is_chosen(struct delivery *d, int percent)
 {
     return percent >= 100 || (percent > 0 && (int)(delivery_random(d) % 100) <= percent);
 }
 
-/* What the requestor lets be known of itself. */
+/* Writes the requestor's client info as JSON and returns it, and sets *rtt. Details are included only if
+ * `detailed`. Returns an empty slice if the publisher is not a client. */
 static slice describe(const struct delivery *d, const struct origin *from, bool detailed, int64_t *rtt,
                       struct codec_out *json)
 {
@@ -70,7 +71,7 @@ static const char *reason(int status)
                            : "Service Timeout";
 }
 
-/* What is known in any case. */
+/* Returns a metric with the fields that are known with or without a response. */
 static struct latency_metric metric_of(const struct delivery *d, const struct latency *l, int status,
                                        char start[TIME_TEXT_MAX])
 {
@@ -92,7 +93,7 @@ void latency_end(struct delivery *d, struct latency *l, int status)
     free(l);
 }
 
-/* The responder is here. */
+/* Completes and publishes the metric for a responder on this server. */
 static void answered_here(struct delivery *d, const struct latency *l, const struct origin *responder,
                           struct latency_metric *m)
 {

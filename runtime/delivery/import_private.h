@@ -25,7 +25,8 @@ enum {
 /* The imports that the current message has passed, the latest first. */
 struct import_step {
     const struct service_import *import; /* NULL: the step is a response */
-    const struct share_export *export;   /* of that import, or of the request's import */
+    /* The export of that import or, for a response, of the request's import. */
+    const struct share_export *export;
     const struct import_step *before;
 };
 static inline const struct service_import *import_before(const struct delivery *d)
@@ -49,7 +50,7 @@ void import_describe_client(const struct delivery *d, const struct origin_client
 struct answer_request {
     struct account *owner, *requestor;
     slice reply;
-    const struct share_export *export; /* that the request goes through */
+    const struct share_export *export; /* The export that the request goes through. */
     uint64_t generation;               /* of the accounts table that `export` belongs to */
     struct answer_grant grant;
     enum share_response response;
@@ -89,7 +90,7 @@ void imports_sweep_soon(struct imports *im, struct delivery *d);
 /* The passage of a message into another account, as a nested publish. */
 struct crossing {
     struct account *to;
-    const struct share *share;           /* of that account, for its mappings */
+    const struct share *share;           /* The target account's share, for its mappings. */
     const struct service_import *import; /* NULL: the message is a response */
     slice before;                        /* the subject before the import */
 };

@@ -1,4 +1,4 @@
-/* Requests on their way through service imports. */
+/* Forwards requests through service imports. */
 #include "delivery/import_private.h"
 #include "account/permissions.h"
 #include "delivery/mqtt_copy.h"
@@ -15,7 +15,8 @@ static bool is_jetstream_api(const struct service_import *im)
     return slice_eq_str(im->subject, "$JS.API.>") && im->exporter->account->system;
 }
 
-/* Consumers' pulls and direct gets reach their streams without the API's import. */
+/* Returns whether the message bypasses the import of the JetStream API. Pull requests and direct gets reach
+ * their streams without it. */
 static bool passes_by(const struct service_import *im, slice subject)
 {
     return is_jetstream_api(im) && (slice_starts(subject, SLICE_LIT("$JS.API.DIRECT.GET.")) ||
@@ -27,11 +28,12 @@ static bool takes(const struct delivery *d, const struct origin *from, const str
 {
     if (im->importer->generation != d->generation || passes_by(im, subject))
         return false;
-    if (from->from == FROM_ROUTE || from->from == FROM_GATEWAY) /* done where it entered the cluster */
+    /* The server at which the message entered the cluster has applied the import. */
+    if (from->from == FROM_ROUTE || from->from == FROM_GATEWAY)
         return false;
     for (const struct import_step *s = d->steps; s != NULL; s = s->before) {
         if (s->export == im->export)
-            return false; /* it has come this way already */
+            return false; /* The message has passed this export already. */
     }
     return true;
 }
@@ -81,7 +83,8 @@ static slice pull_subject(struct delivery *d, const struct service_import *im, c
     return import_is_pull(subject) ? subject : SLICE_EMPTY;
 }
 
-/* The reply subject that the responder sees; false: there can be no answer. */
+/* Adds the entry for the pending response, and sets *reply to the subject that the responder sees. Returns
+ * false if no response could be routed. */
 static bool expect(struct delivery *d, const struct service_import *im, const struct message *m,
                    struct latency *l, char text[REPLY_MEASURED_LEN], struct answer **answer, slice *reply)
 {
@@ -127,13 +130,15 @@ static enum delivery_verdict request(struct delivery *d, struct origin *from, co
     uint32_t n = import_cross(d, from, &way, &there);
     d->steps = step.before;
     if (answer != NULL && n > 0 && d->trace != NULL && d->trace->start.only)
-        import_withdraw(d, im->exporter->account, answer, 0); /* nobody has the request */
+        /* A trace-only request is not delivered, so no response will come. */
+        import_withdraw(d, im->exporter->account, answer, 0);
     else if (answer != NULL)
         import_request_sent(d, im->exporter->account, answer, n > 0);
     return n > 0 ? DELIVERY_YES : DELIVERY_NO;
 }
 
-/* The import's "*" also matches a literal ">", which JetStream would take for a wider filter. */
+/* Returns whether the request would read more than the import grants. The import's "*" also matches a literal
+ * ">", which JetStream would take for a wider filter. */
 static bool reads_too_much(struct delivery *d, const struct service_import *im, slice subject)
 {
     return subject.len > 0 && subject.ptr[subject.len - 1] == '>' &&

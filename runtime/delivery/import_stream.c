@@ -15,23 +15,26 @@ struct shadow {
     struct epoch_node dead;
     struct table_link link;
     struct sub *original;
-    const struct account *importer; /* whose `original` is */
-    struct stream_import *import;   /* counted */
-    struct sub *sub;                /* in the exporter's sublist; it goes first */
-    struct shadow_peer *peer;       /* its target; NULL: the shadow itself is */
-    bool keep;                      /* while imports are compared */
-    atomic_bool warned;             /* of dead letters */
+    const struct account *importer; /* The account of the original subscription. */
+    struct stream_import *import;   /* a reference */
+    /* The subscription in the exporter's sublist. It is removed before the shadow is freed. */
+    struct sub *sub;
+    /* The target of `sub` for a leaf connection, or NULL if the shadow itself is the target. */
+    struct shadow_peer *peer;
+    /* Marks a shadow that still applies, while shadows_follow compares the imports. */
+    bool keep;
+    atomic_bool warned; /* The warning about imported dead letters has been logged. */
 };
 
-/* A leaf connection in the account of an exporter. */
+/* The proxy peer that represents a leaf connection in an exporter's account. */
 struct shadow_peer {
     struct delivery_peer peer; /* first */
     struct epoch_node dead;
     struct shadow_peer *next;
     struct account *importer;
-    struct stream_import *import; /* counted by the shadows */
-    size_t count;                 /* of shadows */
-    atomic_bool warned;           /* of dead letters */
+    struct stream_import *import; /* The shadows hold the references to this import. */
+    size_t count;                 /* The number of shadows that use this peer. */
+    atomic_bool warned;           /* The warning about imported dead letters has been logged. */
 };
 
 /* ---- messages ---- */
@@ -54,7 +57,8 @@ static enum mqtt_copy copy_behind(const struct origin *from, const struct accoun
     return follows ? MQTT_COPY_STORED : MQTT_COPY_NONE;
 }
 
-/* Warns once of dead letters on their way to a stream. The exporter can name any account in them. */
+/* Warns once if the message is a dead letter that crosses the import. The exporter can name any account in
+ * such a message. */
 static void warn_of_dead_letter(const struct delivery *d, const struct account *importer,
                                 const struct stream_import *im, const struct message *m, atomic_bool *warned)
 {
@@ -86,13 +90,14 @@ static enum delivery_verdict take_traced(struct delivery *d, struct origin *from
 static enum delivery_verdict take(struct delivery *d, struct origin *from, struct sub *sub, struct message *m)
 {
     struct shadow *shadow = (struct shadow *)sub->target;
-    if (from->imported) /* a request is not told on */
+    /* A message that came through a service import is not forwarded through a stream import. */
+    if (from->imported)
         return DELIVERY_NO;
     struct message there = *m;
     there.subject = local_subject(d, shadow->import, m->subject);
     if (there.subject.len == 0)
         return DELIVERY_NO;
-    if (delivery_kind(shadow->original) == DELIVERY_SERVICE) /* a stream */
+    if (delivery_kind(shadow->original) == DELIVERY_SERVICE) /* The subscriber is a JetStream stream. */
         warn_of_dead_letter(d, shadow->importer, shadow->import, &there, &shadow->warned);
     enum mqtt_copy copy = from->mqtt_copy;
     if (delivery_kind(shadow->original) == DELIVERY_MQTT)
@@ -100,7 +105,7 @@ static enum delivery_verdict take(struct delivery *d, struct origin *from, struc
     enum delivery_verdict verdict = d->trace == NULL ? delivery_take(d, from, shadow->original, &there)
                                                      : take_traced(d, from, shadow, &there);
     from->mqtt_copy = copy;
-    m->body = there.body; /* it may have been made on the way: for all */
+    m->body = there.body; /* The receiver may have created a shared body, which later receivers reuse. */
     m->hdr = there.hdr;
     m->data = there.data;
     return verdict;
@@ -199,7 +204,8 @@ static struct shadow_peer *use_peer(struct shadows *t, struct account *a, struct
         p = calloc(1, sizeof *p);
         if (p == NULL)
             return NULL;
-        /* Without the cluster's name: its leaf nodes are to hear of this interest, too. */
+        /* The proxy has no cluster name, so that this interest is also advertised to the leaf nodes of that
+         * cluster. */
         p->peer = (struct delivery_peer){
             .kind = DELIVERY_STREAM_IMPORT, .spoke = t->peer->spoke, .behind = t->peer};
         p->importer = a;
@@ -223,9 +229,9 @@ static void end_shadow(struct shadows *t, struct shadow *sh, struct epoch_reader
     epoch_retire(r, &sh->dead, shadow_dead);
 }
 
-/* ---- which ---- */
+/* ---- the subject of a shadow ---- */
 
-/* The pattern of what both match; false when there is nothing. */
+/* Writes the pattern of the subjects that both patterns match. Returns false if they do not overlap. */
 static bool put_overlap(slice a, slice b, struct codec_out *out)
 {
     slice x, y;
@@ -253,8 +259,8 @@ static bool put_overlap(slice a, slice b, struct codec_out *out)
     }
 }
 
-/* Writes the exporter's subject for the part of the import that the subscription asks for. Returns 1, 0 if it
- * asks for none, or -ENOMEM. */
+/* Writes the exporter's subject for the part of the import that overlaps the subscription's subject, `asked`.
+ * Returns 1, or 0 if they do not overlap, or -ENOMEM. */
 static int put_exporter_subject(const struct stream_import *im, slice asked, struct codec_out *out)
 {
     struct codec_out overlap = {.grow = delivery_text_grow};
@@ -267,7 +273,7 @@ static int put_exporter_subject(const struct stream_import *im, slice asked, str
     return had_memory && codec_out_ok(out) ? some : -ENOMEM;
 }
 
-/* ---- following ---- */
+/* ---- creating and removing shadows ---- */
 
 static struct shadow *make_shadow(struct shadows *t, struct account *a, struct stream_import *im,
                                   struct sub *s, slice subject)
@@ -310,7 +316,7 @@ static bool add_shadow(struct shadows *t, struct account *a, struct stream_impor
     return true;
 }
 
-/* Keep the shadow that it has for this import. */
+/* Marks the subscription's shadow for this import as kept. Returns false if it has none. */
 static bool keep_shadow(struct shadows *t, const struct stream_import *im, const struct sub *s)
 {
     struct shadow *sh = shadow_of(table_first(&t->table, hash_of(t, s)));
@@ -321,7 +327,7 @@ static bool keep_shadow(struct shadows *t, const struct stream_import *im, const
     return sh != NULL;
 }
 
-/* Remove the subscription's shadows that are not kept. */
+/* Removes the subscription's shadows that are not marked as kept, and clears the marks. */
 static void sift(struct shadows *t, const struct sub *s, struct epoch_reader *r)
 {
     uint64_t hash = hash_of(t, s);
@@ -330,7 +336,7 @@ static void sift(struct shadows *t, const struct sub *s, struct epoch_reader *r)
             sh = shadow_of(table_next(&sh->link));
             continue;
         }
-        table_remove(&t->table, &sh->link); /* which may change the order of the others */
+        table_remove(&t->table, &sh->link); /* A removal may reorder the table, so the search starts over. */
         end_shadow(t, sh, r);
         sh = shadow_of(table_first(&t->table, hash));
     }

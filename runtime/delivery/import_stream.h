@@ -22,8 +22,9 @@ struct shadow;
 struct shadows {
     struct delivery_peer *peer; /* the leaf connection that owns them; NULL: a client does */
     struct shadow_peer *peers;
-    struct table table; /* by the address of the subscription, which no peer chooses */
-    uint64_t cleared;   /* the cursor of shadows_clear */
+    /* The shadows, keyed by the original subscription's address, which a peer cannot choose. */
+    struct table table;
+    uint64_t cleared; /* the cursor of shadows_clear */
 };
 
 /* Creates and removes shadows of `s` to match the current imports of account `a`. Call it again after a

@@ -1,5 +1,5 @@
-/* The imports of a table of accounts: in place before it counts, gone after everybody has passed it; and the
- * looks at answers that are due. */
+/* Manages the import subscriptions of an accounts table. They are inserted before the table is published, and
+ * removed after every loop has stopped using it. Also sweeps the pending responses for expired ones. */
 #include "delivery/import_private.h"
 
 #include "base/container_of.h"
@@ -9,12 +9,12 @@
 #include <stdlib.h>
 
 enum {
-    SWEEP_STEPS = 16, /* of ANSWERS_STEP entries, in one turn */
+    SWEEP_STEPS = 16, /* The calls of answers_expire, of ANSWERS_STEP entries each, in one turn. */
     REMOVALS = 512,   /* subscriptions of an old table, in one turn */
 };
 
 struct import_set {
-    struct net_task task; /* goes round the loops before the set is taken down */
+    struct net_task task; /* Visits every loop before the set is removed. */
     struct imports *imports;
     struct accounts *table;
     size_t count;
@@ -34,8 +34,8 @@ bool imports_init(struct imports *im, struct delivery_host *host, struct account
         return false;
     memcpy(name, slice_ptr(server_name), server_name.len);
     *im = (struct imports){.host = host, .accounts = accounts, .server_name = {name, server_name.len}};
-    crypto_hash_sha256(sum, slice_ptr(server_name),
-                       server_name.len); /* OpenSSL would wake up for it: 2 MiB */
+    /* libsodium's hash, because initializing OpenSSL would cost 2 MiB. */
+    crypto_hash_sha256(sum, slice_ptr(server_name), server_name.len);
     for (int i = 0; i < IMPORT_HASH_CHARS; i++)
         im->server_hash[i] = digits[sum[i] % 62];
     pthread_mutex_init(&im->answering, NULL);
@@ -43,7 +43,7 @@ bool imports_init(struct imports *im, struct delivery_host *host, struct account
     return true;
 }
 
-/* ---- up ---- */
+/* ---- inserting the subscriptions ---- */
 
 static struct sub *add_sub(const struct imports *im, struct account *a, slice subject, void *target,
                            uint8_t flags, struct epoch_reader *r)
@@ -87,7 +87,7 @@ const struct sub *imports_answers_sub(struct imports *im, struct account *a, str
     return s;
 }
 
-/* Up to `most` of its subscriptions; true when none is left. */
+/* Removes up to `most` of the set's subscriptions. Returns true when none is left. */
 static bool take_down(struct import_set *set, size_t most, struct epoch_reader *r)
 {
     for (; set->count > 0 && most > 0; most--) {
@@ -97,7 +97,8 @@ static bool take_down(struct import_set *set, size_t most, struct epoch_reader *
     return set->count == 0;
 }
 
-/* Of these leaf nodes hear, and routes do not: each server of a cluster imports for itself. */
+/* Adds a subscription to the set. It is advertised to leaf nodes but not to routes, because each server of a
+ * cluster applies imports itself. */
 static struct sub *add_to_set(struct import_set *set, const struct share *s, slice subject,
                               const void *target, uint8_t flags, struct epoch_reader *r)
 {
@@ -121,7 +122,8 @@ static bool put_up(struct import_set *set, const struct share *s, struct epoch_r
         struct sub *sub = add_to_set(set, s, source, s, IMPORT_SUB_MAPPED, r);
         if (sub == NULL)
             return false;
-        sub_close(sub); /* nobody is interested in what is published there and not mapped */
+        /* The subscription only advertises the mapping's source, and must not count as a receiver. */
+        sub_close(sub);
     }
     return true;
 }
@@ -134,7 +136,7 @@ static size_t count_subs(const struct share *s)
     return s->service_count + mappings;
 }
 
-/* Returns whether the table has the very imports of the one in force, whose subscriptions then stay. */
+/* Returns whether the table has the same imports as the current one, whose subscriptions then stay. */
 static bool keeps_imports(const struct imports *im, const struct accounts *t)
 {
     return im->now != NULL && accounts_sharing(im->now->table) == accounts_sharing(t);
@@ -161,9 +163,10 @@ struct import_set *imports_prepare(struct imports *im, struct accounts *t, struc
     return set;
 }
 
-/* ---- down ---- */
+/* ---- removing the subscriptions ---- */
 
-/* Accounts that are in the old table alone have nobody to settle for them any more. */
+/* Drops the pending responses of accounts that are only in the old table, because the sweep no longer visits
+ * them. */
 static void settle_leavers(struct delivery *d, const struct accounts *old)
 {
     const struct account *a;
@@ -173,7 +176,8 @@ static void settle_leavers(struct delivery *d, const struct accounts *old)
     }
 }
 
-/* In pieces: ten thousand accounts have many, and clients wait meanwhile. */
+/* Removes the old set's subscriptions, and then frees it. It works in steps, because ten thousand accounts
+ * have many, and clients would wait meanwhile. */
 static void clear(struct net_task *task, struct net_loop *l)
 {
     struct import_set *set = CONTAINER_OF(task, struct import_set, task);
@@ -193,7 +197,8 @@ static void all_passed(struct net_task *task, struct net_loop *l)
     clear(task, l);
 }
 
-/* From loop to loop: where it has been, no message is under way any more that began under the old table. */
+/* Passes the task from loop to loop. A loop that has run it is no longer delivering any message under the old
+ * table. */
 static void pass(struct net_task *task, struct net_loop *l)
 {
     if (l->index + 1 < l->group->count) {
@@ -246,7 +251,7 @@ void imports_end(struct imports *im, struct epoch_reader *r)
     im->now = NULL;
 }
 
-/* ---- what is due ---- */
+/* ---- expiry of pending responses ---- */
 
 #define UNWANTED_SYSTEM_NS (10 * NS_PER_SECOND)
 
@@ -264,7 +269,8 @@ static bool is_wanted_in_system(void *ctx, const struct answer *a)
     return d->loop->now - (a->deadline - a->threshold) < UNWANTED_SYSTEM_NS || is_wanted(ctx, a);
 }
 
-/* Those whose time is over have another status than those that nobody waits for. */
+/* Ends the removed entries: with status 504 if they have timed out, and 408 if the requestor has lost
+ * interest. */
 static void settle_due(struct delivery *d, struct account *owner, struct answer *list)
 {
     while (list != NULL) {
@@ -276,7 +282,7 @@ static void settle_due(struct delivery *d, struct account *owner, struct answer 
     }
 }
 
-/* Up to `steps` looks into an account's table. */
+/* Expires an account's pending responses, taking each call of answers_expire off *steps. */
 static void sweep_account(struct delivery *d, struct account *a, int *steps)
 {
     bool more = true;
@@ -306,7 +312,9 @@ static void sweep(void *ctx)
     for (size_t i = 0; i < count && steps > 0; i++)
         sweep_account(d, accounts_at(t, im->sweep_at++ % count), &steps);
     atomic_store(&im->sweeping, false);
-    if (any_pending(t)) /* looked at after the store: whoever adds one now arms the timer */
+    /* This is checked after `sweeping` is cleared, so a loop that adds an entry later arms the timer
+     * itself. */
+    if (any_pending(t))
         imports_sweep_soon(im, d);
 }
 

@@ -1,15 +1,15 @@
-/* Traced messages on their way into another account. */
+/* Forwards traced messages into another account. */
 #include "delivery/import_private.h"
 #include "delivery/msg_trace.h"
 
 #include <midge/headers.h>
 #include <stdlib.h>
 
-/* What the other account sees as the destination: nothing, or a subject that leads here while the message is
- * on its way. */
+/* The trace destination that the other account sees. It either disables tracing, or is a reply subject that
+ * leads back to the original destination. */
 struct passage {
     slice dest;
-    struct answer *answer; /* NULL: nothing */
+    struct answer *answer; /* The pending response for that reply subject, or NULL if tracing is disabled. */
     char text[REPLY_MEASURED_LEN];
 };
 
@@ -35,7 +35,7 @@ static uint32_t enter(struct delivery *d, struct origin *from, struct account *t
     uint32_t n = 0;
     codec_headers_set_unchecked(&hdr, m->hdr, SLICE_LIT(MSG_TRACE_DEST), p->dest);
     there.hdr = codec_out_slice(&hdr);
-    there.body = NULL; /* it has the headers as they were */
+    there.body = NULL; /* The shared body still has the old headers. */
     if (codec_out_ok(&hdr))
         n = import_enter(d, from, to, &there);
     free(hdr.ptr);
@@ -60,7 +60,8 @@ uint32_t import_enter_traced(struct delivery *d, struct origin *from, const stru
     t->dest = dest;
     msg_trace_resume(d, t);
     if (p.answer != NULL && t->hops > hops)
-        import_request_sent(d, way->to, p.answer, true); /* other servers tell what became of it there */
+        /* The entry stays, because other servers will send their trace events through it. */
+        import_request_sent(d, way->to, p.answer, true);
     else if (p.answer != NULL)
         import_withdraw(d, way->to, p.answer, 0);
     return n;

@@ -16,7 +16,8 @@ static uint8_t *copy(uint8_t *to, slice *s)
     return to + s->len;
 }
 
-/* Large payloads are shared; the rest stands behind the letter. */
+/* Returns the queue space for the message. A large payload is shared, and everything else is copied after the
+ * struct. */
 static size_t room_for(const struct message *m, const struct body *shared)
 {
     return sizeof(struct internal_msg) + m->subject.len + m->shown.len + m->reply.len +
@@ -74,7 +75,8 @@ static enum delivery_verdict letter_take(struct delivery *d, struct origin *from
     return DELIVERY_YES;
 }
 
-/* Only for a queue without a filter or a choice. The messages of a run are too small to be shared. */
+/* Queues a run of messages. The queue must have no `wants` or `choose` callback. The messages of a run are
+ * too small to be shared. */
 static size_t take_run(struct delivery *d, struct origin *from, struct sub *sub, struct message_run run)
 {
     struct internal_sub *box = (struct internal_sub *)sub->target;

@@ -13,19 +13,20 @@ enum { INTERNAL_MSGS_PER_TURN = 256 }; /* messages read before the loop does oth
 
 /* A queued message. It is valid until the next one is taken. */
 struct internal_msg {
-    uint32_t tag; /* of the subscription that matched */
+    uint32_t tag; /* The tag of the subscription that matched. */
     enum delivery_from from;
     uint64_t client; /* cid of the publisher on this server; 0: none */
     int64_t came;    /* arrival time in monotonic ns */
     uint64_t number; /* as in struct message */
     slice subject, shown, reply, hdr, data;
-    struct msg_trace_part *traced; /* `read` ends it before it returns true (msg_trace.h); NULL: none */
-    struct body *body;             /* holds hdr and data, or NULL; body_ref keeps them after the read */
+    /* The message's part of a trace (msg_trace.h), or NULL. `read` must end it before it returns true. */
+    struct msg_trace_part *traced;
+    struct body *body; /* holds hdr and data, or NULL; body_ref keeps them after the read */
 };
 
 struct internal_sub {
     struct mailbox mail;       /* first */
-    struct delivery *delivery; /* of the owner */
+    struct delivery *delivery; /* The delivery state of the owning loop. */
     bool (*read)(struct internal_sub *box, const struct internal_msg *l);
     void (*gone)(struct internal_sub *box);
     /* [any loop] An optional filter that returns whether to queue the message. It must be pure. */
@@ -37,7 +38,7 @@ struct internal_sub {
      * the other members. The owner may change it at any time. */
     atomic_bool yields;
     struct internal_msg *held; /* the message that `read` deferred; it is offered first */
-    struct shadows shadows;    /* of subscriptions that follow imported streams */
+    struct shadows shadows;    /* The shadows of the subscriptions that follow imported streams. */
     const bool *busy;          /* these three serve internal_sub_free */
     struct net_task last;
     struct epoch_node dead;

@@ -7,10 +7,10 @@
 
 #include <stdlib.h>
 
-/* What one server tells the other, and what that one keeps until then. */
+/* One server's half of a measurement. The requestor's server keeps the first half until the other arrives. */
 struct half {
     slice account, reply;
-    slice subject; /* of the metric; empty: it was told */
+    slice subject; /* The metric's subject. It is empty in the half from the responder's server. */
     bool has_metric;
     struct latency_metric metric;
 };
@@ -31,7 +31,7 @@ static bool write_half(const struct half *h, struct codec_out *json)
     return codec_out_ok(json);
 }
 
-/* Its strings live in *room, which is the caller's to free. */
+/* Parses a half. Its strings are in *room, which the caller frees. */
 static bool read_half(slice json, struct half *h, void **room)
 {
     size_t size = 3 * json.len + 1;
@@ -45,7 +45,8 @@ static bool read_half(slice json, struct half *h, void **room)
 
 /* ---- the responder's server ---- */
 
-/* "_R_.AAAAAA.RRRRRR.HASHHASH.T" of another server. */
+/* Returns whether the reply subject has the form "_R_.AAAAAA.RRRRRR.HASHHASH.T" with another server's
+ * hash. */
 static bool is_measured_elsewhere(const struct delivery *d, slice reply)
 {
     return reply.len == REPLY_MEASURED_LEN && slice_starts(reply, SLICE_LIT("_R_.")) &&
@@ -102,9 +103,10 @@ void latency_remote_on_response(struct delivery *d, const struct origin *from, c
         tell(d, from, a, subject, env_mono_ns(d->host->env) - asked);
 }
 
-/* ---- the requestor's ---- */
+/* ---- the requestor's server ---- */
 
-/* The responder's server knows how long the service took; what is left was spent between the servers. */
+/* Merges both halves and publishes the metric. The responder's server has measured the service time, and the
+ * remainder was spent between the servers. */
 static void send_merged(struct delivery *d, struct account *exporter, struct half *own,
                         const struct half *told)
 {
@@ -115,7 +117,8 @@ static void send_merged(struct delivery *d, struct account *exporter, struct hal
     uint8_t room[CLIENT_INFO_ROOM];
     struct codec_arena arena = codec_arena_on(room, sizeof room);
     const struct codec_json_options options = {.arena = &arena, .borrow = true};
-    codec_json_read(&client_info_table, &responder, m2->responder, &options, &why); /* else it has none */
+    /* If this fails, the responder's round-trip time counts as 0. */
+    codec_json_read(&client_info_table, &responder, m2->responder, &options, &why);
     m->system = m->service - m2->service - responder.rtt;
     m->system = m->system < 0 ? 0 : m->system;
     m->service = m2->service < 0 ? 0 : m2->service;
@@ -123,7 +126,7 @@ static void send_merged(struct delivery *d, struct account *exporter, struct hal
     latency_metric_send(d, exporter, own->subject, m);
 }
 
-/* One half has come; the other one is there, or will be. */
+/* Stores this half, or publishes the metric if the other half has arrived already. */
 static void meet(struct delivery *d, struct account *exporter, struct half *h)
 {
     struct codec_out mine = {.grow = delivery_text_grow}, text = {.grow = delivery_text_grow};
@@ -159,7 +162,7 @@ void latency_remote_add_remote(struct delivery *d, slice json)
         if (is_mapped_reply(h.reply))
             h.reply = slice_from(h.reply, MAPPED_REPLY_LEN);
         struct account *exporter = accounts_find(accounts_now(d->host->imports->accounts), h.account);
-        h.subject = SLICE_EMPTY; /* that is ours to say */
+        h.subject = SLICE_EMPTY; /* Only the local half may name the metric's subject. */
         if (exporter != NULL)
             meet(d, exporter, &h);
     }

@@ -11,7 +11,7 @@
 #include "base/duration.h"
 #include "delivery/latency_metric.h"
 
-#define LATENCY_REMOTE_SUBJECT   "$SYS.LATENCY.M2."    /* and the hash of the requestor's server */
+#define LATENCY_REMOTE_SUBJECT   "$SYS.LATENCY.M2."    /* followed by the hash of the requestor's server */
 #define LATENCY_REMOTE_TTL       (120 * NS_PER_SECOND) /* ns */
 #define LATENCY_REMOTE_MAX_BYTES ((size_t)64 << 20)    /* bytes */
 
@@ -25,7 +25,7 @@ void latency_remote_on_request(struct delivery *d, const struct sub *taker, cons
 void latency_remote_on_response(struct delivery *d, const struct origin *from, const struct account *a,
                                 slice subject);
 
-/* ---- the requestor's ---- */
+/* ---- the requestor's server ---- */
 
 /* [loop, online] Supplies the local half `m` after a response has arrived from another server on `reply`.
  * `subject` is where the metric is to be published. The arguments are copied. */

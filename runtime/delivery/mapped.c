@@ -1,4 +1,4 @@
-/* What an account's mappings make of a message's subject. */
+/* Applies an account's subject mappings to a message. */
 #include "account/mapping.h"
 #include "delivery/delivery.h"
 

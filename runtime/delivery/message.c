@@ -4,7 +4,8 @@
 #include "codec/sink.h"
 #include "delivery/run.h"
 
-#define SHARE_MIN 16384 /* payloads from here on are shared between outboxes, smaller ones copied */
+/* Payloads of this size or more are shared between outboxes. Smaller ones are copied. */
+#define SHARE_MIN 16384
 _Static_assert(RUN_BYTES_MAX <= SHARE_MIN, "no message of a run gets a body");
 
 static inline uint8_t *put(uint8_t *p, slice s)
@@ -51,7 +52,7 @@ struct body *message_share(struct message *m)
     return share(m);
 }
 
-/* The line with its CRLF; p has room. */
+/* Writes the MSG or HMSG line with its CRLF, and returns its end. `p` must have line_room bytes. */
 static uint8_t *put_line(uint8_t *p, const struct message *m, slice sid, bool hmsg)
 {
     char text[11];
@@ -76,7 +77,7 @@ static uint8_t *put_line(uint8_t *p, const struct message *m, slice sid, bool hm
     return p;
 }
 
-/* Room for the longest line of this message. */
+/* Returns an upper bound for the length of this message's line. */
 static size_t line_room(const struct message *m, slice sid)
 {
     return 5 + message_shown(m).len + 1 + sid.len + 1 + m->reply.len + 1 + m->hdr_text.len + 1 +
@@ -90,7 +91,7 @@ static __attribute__((noinline)) void frame(struct message *m, slice sid, bool h
     size_t size = m->data.len + (hmsg ? m->hdr.len : 0);
     uint8_t *at = outbox_room(to, line_room(m, sid) + (shared != NULL ? 0 : size + 2));
     if (at == NULL) {
-        outbox_touch(to, t); /* its owner learns that there is no memory */
+        outbox_touch(to, t); /* The outbox's loop must notice the allocation failure. */
         return;
     }
     uint8_t *end = put_line(at, m, sid, hmsg);
@@ -109,7 +110,7 @@ static __attribute__((noinline)) void frame(struct message *m, slice sid, bool h
     to->bytes += size;
 }
 
-/* Of what mostly has one to three characters. */
+/* Like put, optimized for texts that mostly have one to three characters. */
 static inline uint8_t *put_short(uint8_t *p, slice s)
 {
     if (s.len > 3)
@@ -133,7 +134,7 @@ static inline __attribute__((always_inline)) void frame_small(const struct run_i
                   (hmsg ? m->hdr_text.len : 0) + m->size_text.len + before.len + m->payload.len;
     uint8_t *at = outbox_room(to, room), *p = at;
     if (at == NULL) {
-        outbox_touch(to, t); /* as above */
+        outbox_touch(to, t); /* The outbox's loop must notice the allocation failure. */
         return;
     }
     if (hmsg)
@@ -193,7 +194,8 @@ void message_frame(struct message *m, slice sid, bool hmsg, struct outbox *to, s
 void message_frame_run(struct message_run run, slice sid, bool headers, struct outbox *to, struct touched *t)
 {
     for (size_t i = 0; i < run.count && to->state == OUTBOX_OPEN; i++) {
-        const struct run_item item = run.items[i]; /* The compiler knows that no frame overwrites a copy. */
+        /* A local copy lets the compiler assume that writing the frame does not change the item. */
+        const struct run_item item = run.items[i];
         if (item.hdr_size == 0) {
             frame_small(&item, SLICE_EMPTY, sid, false, to, t);
         } else if (headers) {

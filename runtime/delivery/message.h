@@ -28,7 +28,8 @@ struct message {
     struct body *body; /* shared buffer of a large payload, created on demand */
     /* For internal_sub.h: the trace part that the reader of the queued message ends; NULL: none. */
     struct msg_trace_part *traced;
-    uint64_t number; /* the same in all its copies within the cluster (peers.h); 0: it has none */
+    /* The message's number, which is the same on every server of the cluster (peers.h), or 0. */
+    uint64_t number;
 };
 
 /* Returns the subject that subscribers see. */
@@ -94,7 +95,7 @@ static inline size_t message_run_size(struct message_run run)
     return size;
 }
 
-/* Does what message_frame does for each message of the run. `headers` says whether the client takes those. */
+/* Like message_frame, for each message of the run. `headers` says whether the client supports headers. */
 void message_frame_run(struct message_run, slice sid, bool headers, struct outbox *to, struct touched *t);
 
 #endif

@@ -84,7 +84,7 @@ bool mqtt_copy_send_without(struct delivery *d, struct origin *from, struct acco
     struct message changed = *m;
     struct message_sizes sizes;
     changed.hdr = codec_out_slice(&hdr);
-    changed.body = NULL; /* it holds the old headers */
+    changed.body = NULL; /* The shared body still has the old headers. */
     message_sizes(&changed, &sizes);
     bool sent = codec_out_ok(&hdr) && ops->send(d, from, a, to, &changed);
     body_drop(changed.body);

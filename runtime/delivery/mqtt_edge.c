@@ -46,7 +46,8 @@ static void end_want(struct mqtt_want *w, struct account *a, struct epoch_reader
     free(w);
 }
 
-/* The subject of the stream itself is not advertised, so a want for all topics has two halves. */
+/* The stream's own subject is not advertised, so a want for all topics is split into two subscriptions, "*"
+ * and "*.>". */
 struct mqtt_want *mqtt_want(struct table *wants, struct account *a, struct epoch_reader *r, slice subject)
 {
     struct mqtt_want *w = table_get(wants, subject);

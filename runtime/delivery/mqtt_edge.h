@@ -1,8 +1,9 @@
-/* mqtt_edge.h: what MQTT and leaf connections agree on.
+/* mqtt_edge.h: the definitions that the MQTT code and the leaf connections share.
  *
  * An *edge server* is a single server with MQTT, a JetStream domain of its own and a hub, and without leaf
  * nodes. It does not advertise the wide subscriptions of its MQTT streams (fabric/leaf/leaf_mqtt.c). It has a
- * *want* for each filter in use instead: a subscription that only draws messages over the link.
+ * *want* for each filter in use instead: a subscription that takes no messages itself, and only makes the hub
+ * send them over the leaf connection.
  *
  * A table of wants belongs to one loop, whose epoch reader is `r`. */
 #ifndef DELIVERY_MQTT_EDGE_H
@@ -12,9 +13,10 @@
 #include "delivery/delivery.h"
 
 /* The two ends of a leaf connection compare retained messages on "$MQTT.sync.<node>.<rest>" (mqtt/sync.c). If
- * the rest is the subject of a retained message, the connection's permissions judge that subject. */
+ * the rest is the subject of a retained message, the connection's permissions are checked against that
+ * subject. */
 #define MQTT_SYNC "$MQTT.sync."
-enum { MQTT_SYNC_PREFIX = sizeof MQTT_SYNC + 8 /* up to the rest */ };
+enum { MQTT_SYNC_PREFIX = sizeof MQTT_SYNC + 8 /* the length of "$MQTT.sync.<node>." */ };
 /* These begin the headers of a write that stays in its domain, and of one part of a large reply. The second
  * goes on with the part's offset and the reply's size, in eight hex digits each. */
 #define MQTT_SYNCED_HEAD "NATS/1.0\r\nNmqtt-Synced:1\r\n"
@@ -23,7 +25,7 @@ enum { MQTT_SYNC_PREFIX = sizeof MQTT_SYNC + 8 /* up to the rest */ };
 struct mqtt_want {
     struct table_item item; /* first; its key is the subject */
     struct sub *subs[2];
-    /* These two are the owner's, and start as 0. */
+    /* The table's owner may use these two fields. They start as 0. */
     int64_t used_at;
     uint64_t serial;
     uint8_t subject[];
@@ -45,8 +47,8 @@ struct mqtt_relay_hook {
                    const struct message *m);
 };
 
-/* Adds the hook for the lifetime of the account. Its subscription draws the stored messages from leaf nodes,
- * also while their stream has no leader, and from no other server. Returns false on allocation failure. */
+/* Adds the hook for the lifetime of the account. Its subscription makes leaf nodes, and no other servers,
+ * send the stored messages, even while their stream has no leader. Returns false on allocation failure. */
 bool mqtt_relay_hook_add(struct mqtt_relay_hook *, struct account *a, struct epoch_reader *r);
 /* [loop] Calls `offer` if this is a stored message and the account has a hook. Otherwise returns NULL. */
 char *mqtt_relay_offer(struct delivery *d, const struct origin *from, struct account *a, slice subject,

@@ -10,13 +10,13 @@
 
 /* ---- events ---- */
 
-/* The numbers by which traces call the kinds of connections. */
+/* Returns the number that a trace event uses for this kind of connection. */
 static int number_of(enum delivery_kind kind)
 {
     return kind == DELIVERY_ROUTE ? 1 : kind == DELIVERY_GATEWAY ? 2 : kind == DELIVERY_LEAF ? 4 : 0;
 }
 
-/* The members that all events have, in an object that stays open. */
+/* Opens an event's JSON object and writes the members that all events have. The caller closes the object. */
 static struct codec_json_writer begin_event(struct codec_out *out, const char *type, int64_t at)
 {
     char time[TIME_TEXT_MAX];
@@ -86,7 +86,7 @@ void msg_trace_egress(struct msg_trace *t, struct delivery *d, uint64_t cid, sli
     codec_json_object_end(&w);
 }
 
-/* ---- who gets nothing ---- */
+/* ---- receivers that a trace-only message skips ---- */
 
 static enum delivery_verdict pass_over(struct delivery *d, struct origin *from, struct sub *sub,
                                        struct message *m)
@@ -126,7 +126,8 @@ static void left_for(struct msg_trace *t, struct delivery *d, const struct deliv
     codec_json_object_end(&w);
 }
 
-/* The same message with its hop: 2, or 1.2 for the second way from the server that the first way led to. */
+/* Sends the message with the Nats-Trace-Hop header `hop`. A hop of "1.2" means the second peer of the server
+ * that was the first peer. */
 static bool send_hop(struct delivery *d, struct origin *from, struct account *a,
                      const struct delivery_frame *to, const struct message *whole, slice hop)
 {
@@ -135,7 +136,7 @@ static bool send_hop(struct delivery *d, struct origin *from, struct account *a,
     struct message_sizes sizes;
     codec_headers_set_unchecked(&hdr, whole->hdr, SLICE_LIT(MSG_TRACE_HOP), hop);
     m.hdr = codec_out_slice(&hdr);
-    m.body = NULL; /* it has the headers as they were */
+    m.body = NULL; /* The shared body still has the old headers. */
     message_sizes(&m, &sizes);
     bool sent = codec_out_ok(&hdr) && d->host->ops[to->peer->kind]->send(d, from, a, to, &m);
     body_drop(m.body);
@@ -227,7 +228,7 @@ static void put_trace(const struct msg_trace *t, struct delivery *d, slice event
     codec_json_object_end(&w);
 }
 
-/* (Without memory for all of it nothing is told.) */
+/* On allocation failure nothing is published, not even a partial trace. */
 void msg_trace_end(struct msg_trace *t, struct delivery *d)
 {
     struct codec_out events = {.grow = delivery_text_grow}, text = {.grow = delivery_text_grow};

@@ -15,10 +15,10 @@
 /* The ingress of the message, and the trace options from its headers. */
 struct msg_trace_start {
     struct account *account;
-    enum delivery_kind kind; /* of the sender's connection */
+    enum delivery_kind kind; /* The kind of the sender's connection. */
     uint64_t cid;
     slice name; /* of the client or server; may be empty */
-    slice hop;  /* its Nats-Trace-Hop; empty: it came from a client */
+    slice hop;  /* The message's Nats-Trace-Hop header. Empty if it came from a client. */
     slice subject;
     slice hdr;
     size_t size;
@@ -31,12 +31,12 @@ struct msg_trace {
     struct msg_trace_start start;
     const struct delivery_ops *ops[DELIVERY_KINDS];
     int64_t began;               /* Unix time in ns */
-    struct codec_out fault;      /* why it was refused; empty: it was not */
+    struct codec_out fault;      /* The reason why the message was refused at ingress, or empty. */
     struct codec_out events;     /* the JSON of the events after ingress, each preceded by a comma */
     unsigned hops;               /* servers that it was forwarded to; each publishes its own trace */
     slice dest;                  /* the trace destination in the message's current account */
     struct msg_trace_rest *rest; /* NULL: no parts, so the trace is complete after the publish */
-    /* While a stream import delivers: */
+    /* These two are set while a stream import delivers the message. */
     const struct account *subscriber;
     slice subscription;
 };

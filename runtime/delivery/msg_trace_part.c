@@ -1,4 +1,4 @@
-/* The parts of a trace that are told on other loops. Whoever is the last sends it. */
+/* The parts of a trace that other loops supply. The loop that ends the last part publishes the trace. */
 #include "delivery/event.h"
 #include "delivery/msg_trace.h"
 
@@ -8,16 +8,16 @@
 struct msg_trace_part {
     struct msg_trace_rest *rest;
     struct msg_trace_part *next;
-    struct codec_out event; /* its owner's until it ends */
+    struct codec_out event; /* Only the part's owner may touch it until the part ends. */
 };
 
 struct msg_trace_rest {
-    atomic_uint missing; /* parts, and the publisher's */
+    atomic_uint missing; /* The number of unfinished parts, including the publisher's. */
     bool only;
     enum encoding encoding;
     struct account *account; /* a reference */
     struct msg_trace_part *first, **end;
-    struct codec_out text; /* of the publisher */
+    struct codec_out text; /* The trace's JSON as the publisher's loop has written it. */
     size_t dest_len;
     uint8_t dest[];
 };
@@ -61,7 +61,7 @@ bool msg_trace_part_only(const struct msg_trace_part *p)
     return p->rest->only;
 }
 
-/* The text ends with its events: the others go before their bracket. */
+/* Inserts the parts' events before the closing bracket of the event list, with which the text ends. */
 static void put_parts(struct msg_trace_rest *r)
 {
     static const slice end = {(const uint8_t *)"]}", 2};

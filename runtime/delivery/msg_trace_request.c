@@ -7,7 +7,8 @@
 
 enum {
     VERSION_LEN = sizeof VERSION - 1,
-    FIELDS_MAX = 4096, /* shown: a loop has other things to do than to sort a megabyte of headers */
+    /* The most headers that a trace shows, so that a loop never sorts a megabyte of them. */
+    FIELDS_MAX = 4096,
 };
 
 static bool is_blank(uint8_t c)
@@ -20,7 +21,8 @@ static bool same_letters(slice text, const char *want)
     return text.len == strlen(want) && strncasecmp((const char *)text.ptr, want, text.len) == 0;
 }
 
-/* Few headers have a capital D, so a search for that of "Dest" takes fewer steps than one for each line. */
+/* Returns whether a line begins with Nats-Trace-Dest. It searches for the capital D of "Dest", which few
+ * headers have, because that is faster than visiting each line. */
 static bool has_trace_dest(slice hdr)
 {
     const slice line = SLICE_LIT("\n" MSG_TRACE_DEST);
@@ -55,10 +57,10 @@ bool msg_trace_may_be_requested(slice hdr, bool external)
 
 struct field {
     slice name, value;
-    size_t at; /* which one it is */
+    size_t at; /* The field's offset in the block, which keeps the sort stable. */
 };
 
-/* The CR of the first CR LF. */
+/* Returns the position of the first CR LF, or NULL. */
 static const uint8_t *find_eol(slice text)
 {
     const uint8_t *at = text.ptr, *end = text.ptr + text.len;
@@ -70,7 +72,8 @@ static const uint8_t *find_eol(slice text)
     return NULL;
 }
 
-/* The next header that has a name and a value; lines without a colon belong to the name behind them. */
+/* Reads the next header that has a name and a value. A line without a colon becomes part of the following
+ * name. */
 static bool next_field(slice hdr, size_t *at, struct field *f)
 {
     while (*at < hdr.len) {
@@ -96,7 +99,7 @@ static bool next_field(slice hdr, size_t *at, struct field *f)
     return false;
 }
 
-/* ---- what they ask ---- */
+/* ---- the trace request ---- */
 
 static int hex(uint8_t c)
 {
@@ -105,7 +108,8 @@ static int hex(uint8_t c)
     return at == NULL ? -1 : (int)(at - digits);
 }
 
-/* Four parts, of which the last one has two digits with bit 0 set (and bit 7 clear, for the Go server). */
+/* Returns whether a traceparent value is sampled: it has four parts, and the last is two hex digits with bit
+ * 0 set. Bit 7 must be clear, as in the Go server. */
 static bool is_sampled(slice value)
 {
     int dashes = 0;
@@ -122,7 +126,7 @@ static bool is_yes(slice value)
     return slice_eq_str(value, "1") || same_letters(value, "true") || same_letters(value, "on");
 }
 
-/* The first value counts. */
+/* Stores the field's value if it has this name. Of repeated headers the first counts. */
 static void keep_first(slice *to, const struct field *f, const char *name)
 {
     if (to->len == 0 && slice_eq_str(f->name, name))
@@ -146,13 +150,15 @@ bool msg_trace_parse_request(slice hdr, struct msg_trace_request *out)
         sampled = sampled || (same_letters(f.name, "traceparent") && is_sampled(f.value));
     }
     if (out->hop.len > MSG_TRACE_HOP_MAX)
-        out->hop = SLICE_EMPTY; /* the trace would have it again for each server that the message goes to */
+        /* An overlong hop is ignored, because the trace would repeat it for each server that the message goes
+         * to. */
+        out->hop = SLICE_EMPTY;
     out->only = out->dest.len > 0 && is_yes(only);
     out->encoding = encoding_accepted(accepted);
     return out->dest.len > 0 ? !slice_eq_str(out->dest, MSG_TRACE_DISABLED) : sampled;
 }
 
-/* ---- all of them ---- */
+/* ---- writing all headers ---- */
 
 static int compare(const void *a, const void *b)
 {

@@ -31,7 +31,7 @@ struct pace {
 struct pacing {
     int64_t pause;    /* the sum of the costs; 0: the other members are not valid */
     struct pace pace; /* the last one that applied */
-    bool is_urgent;   /* Its receiver will soon drop messages. */
+    bool is_urgent;   /* The receiver that set the pace will soon drop messages. */
     size_t filter_len;
     uint8_t filter[PACING_FILTER_MAX]; /* the subjects to which that pace applies; empty: not known */
 };

@@ -16,8 +16,9 @@ static const bool may[FROM_KINDS][TO_KINDS] = {
     [FROM_LEAF] = {true, true, true, true},     [FROM_SPOKE] = {false, true, true, true},
 };
 
-/* Does the message belong to the cluster of that leaf node already? Between accounts it may go there, but for
- * hubs: they import, too. */
+/* Returns whether the message would return to the leaf cluster that it came from. After an import it may go
+ * there, except from one hub connection to another of the same cluster, because hubs apply imports
+ * themselves. */
 static bool comes_home(const struct origin *from, const struct delivery_peer *to)
 {
     slice cluster = to->behind != NULL ? to->behind->cluster : to->cluster;
@@ -27,8 +28,9 @@ static bool comes_home(const struct origin *from, const struct delivery_peer *to
     return from->from == FROM_SPOKE && to->spoke && (same || from->cluster.len == 0 || cluster.len == 0);
 }
 
-/* Only an answer comes by a route and passes an import here: requests do so where they enter the cluster. Who
- * waits for it may be at any other server, even at the one that has answered. */
+/* Returns whether the message is a response through an import. Only responses arrive by a route and then pass
+ * an import, because requests pass it where they enter the cluster. The requestor may be on any other server,
+ * even the responder's. */
 static bool is_for_requestor(const struct origin *from)
 {
     return from->from == FROM_ROUTE && from->imported;
@@ -39,7 +41,9 @@ bool peers_may(const struct origin *from, const struct delivery_peer *to, slice 
     if (is_for_requestor(from) && to->kind == DELIVERY_ROUTE)
         return true;
     if (from->self == to || (to->behind != NULL && (from->imported || from->self == to->behind)))
-        return false; /* a request is not told on */
+        /* A message never returns to its sender, and one from a service import is not forwarded through a
+         * stream import. */
+        return false;
     if (to->kind == DELIVERY_ROUTE)
         return from->answer || may[from->from][TO_ROUTE];
     if (to->kind == DELIVERY_GATEWAY && to->answers != is_mapped_reply(subject))
@@ -52,7 +56,7 @@ bool peers_may(const struct origin *from, const struct delivery_peer *to, slice 
     if (may[from->from][to->spoke ? TO_SPOKE : TO_LEAF])
         return true;
     return is_for_requestor(from) ||
-           slice_starts(subject, SLICE_LIT("_R_.")); /* an answer has only one way back */
+           slice_starts(subject, SLICE_LIT("_R_.")); /* A response has no other path to its requestor. */
 }
 
 bool peers_may_requeue(const struct origin *from, const struct delivery_peer *to, bool members_here)
@@ -64,8 +68,8 @@ bool peers_may_requeue(const struct origin *from, const struct delivery_peer *to
     }
     if (from->self != to || atomic_load_explicit(&to->requeues, memory_order_relaxed))
         return true;
-    /* A Go server keeps no list. It has heard that our members are gone before it gets the message back, but
-     * would pass it to members that deny the subject again and again. */
+    /* A Go server keeps no list of tried servers. It learns that our members are gone before the message
+     * returns, but it would keep sending the message to members that deny the subject. */
     return !members_here && !from->imported && !from->answer;
 }
 
@@ -75,14 +79,14 @@ bool peers_may_requeue(const struct origin *from, const struct delivery_peer *to
 
 struct chosen {
     slice group;
-    uint32_t next; /* of the same peer */
+    uint32_t next; /* The index of the same peer's next group, or NONE. */
 };
 
 struct entry {
     struct delivery_peer *peer;
     bool plain;
-    uint32_t place;       /* in the table */
-    uint32_t first, last; /* in chosen */
+    uint32_t place;       /* The entry's slot in the hash table. */
+    uint32_t first, last; /* The indexes in `chosen` of the peer's first and last group. */
 };
 
 struct peer_list {
@@ -90,8 +94,9 @@ struct peer_list {
     uint32_t count, cap;
     struct chosen *chosen;
     uint32_t chosen_count, chosen_cap;
-    uint32_t *table; /* hash by address to entry + 1; twice cap places */
-    slice *names;    /* of the frame being sent; as many as chosen_cap */
+    /* An open-addressed table from a peer's address to its entry's index + 1. It has 2 * cap slots. */
+    uint32_t *table;
+    slice *names; /* The group names of the frame that is being sent. It has room for chosen_cap names. */
 };
 
 struct peer_list *peer_list_new(void)
@@ -110,8 +115,8 @@ void peer_list_free(struct peer_list *p)
     free(p);
 }
 
-/* Returns where the peer stands in the table, or would. The table is emptied after each message and keeps its
- * memory; a base/table.h would allocate each time. */
+/* Returns the peer's slot in the table, or the free slot that it would get. The table is emptied after each
+ * message and keeps its memory, whereas base/table.h would allocate each time. */
 static uint32_t place(const struct peer_list *p, const struct delivery_peer *peer)
 {
     uint32_t mask = 2 * p->cap - 1;

@@ -15,8 +15,8 @@ bool peers_may(const struct origin *from, const struct delivery_peer *to, slice 
 /* Requeueing. A server that was chosen for a queue group may have no member that takes the message: the last
  * one has just left, or its permissions deny the subject. It then sends the message to another server of the
  * cluster that has members, which may be the one that it came from. Between midge servers the frame's list of
- * groups also names every server that has failed so, as PEERS_TRIED followed by the server's id. The receiver
- * serves no plain subscriptions again, and the message visits no server twice. */
+ * groups also names every server that has had no such member, as PEERS_TRIED followed by the server's id. The
+ * receiver serves no plain subscriptions again, and the message visits no server twice. */
 #define PEERS_TRIED "$_TRIED_."
 
 /* The prefix of the queue group by which a hub chooses one server of a leaf cluster (leaf_choice.c). */

@@ -12,18 +12,18 @@
 #define BUCKETS 1024 /* of a stripe */
 
 struct note {
-    struct note *next;            /* of the bucket, newest first */
-    struct note *earlier, *later; /* of the stripe */
+    struct note *next;            /* The next note in the bucket, which is ordered newest first. */
+    struct note *earlier, *later; /* The stripe's list of notes by age. */
     uint64_t hash;
     int64_t ends;
-    struct reply_key key; /* its reply stands in `bytes` */
-    slice value;          /* behind it */
+    struct reply_key key; /* key.reply points into `bytes`. */
+    slice value;          /* Points into `bytes`, after the reply subject. */
     uint8_t bytes[];
 };
 
 struct stripe {
     pthread_mutex_t lock;
-    size_t bytes; /* of its notes */
+    size_t bytes; /* The total size of the stripe's notes. */
     struct note *oldest, *newest;
     struct note *buckets[BUCKETS];
 };
@@ -31,7 +31,7 @@ struct stripe {
 struct reply_notes {
     _Atomic uint64_t *count;
     int64_t life;
-    size_t room; /* of a stripe */
+    size_t room; /* The most bytes of one stripe. */
     uint64_t seed;
     struct stripe stripes[STRIPES];
 };

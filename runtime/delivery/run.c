@@ -25,7 +25,8 @@ bool delivery_run_allows_headers(struct account *a, slice hdr)
 static bool takes_runs(const struct sub *sub)
 {
     if (delivery_kind(sub) >= DELIVERY_ROUTE) {
-        /* A proxy shares its connection with another target. */
+        /* A proxy peer (import_stream.h) takes no runs, because it shares its connection with another
+         * target. */
         const struct delivery_peer *peer = (const struct delivery_peer *)sub->target;
         return !sub_has_queue(sub) && peer->behind == NULL && !peer->answers;
     }
@@ -72,8 +73,9 @@ static bool all_take_runs(const struct sublist_result *r)
     return possible;
 }
 
-/* A gateway may have to be notified that there is no interest. A leaf cluster's message must not return to
- * its own subscriptions over a route. */
+/* Returns whether a run is possible for this origin. A gateway's message without subscribers needs the single
+ * path, which may send a no-interest notice. So does a leaf cluster's message that could return to that
+ * cluster over a route. */
 static bool suits_origin(const struct origin *from, const struct sublist_result *r)
 {
     for (uint32_t i = 0; from->cluster.len > 0 && i < r->plain_count; i++) {

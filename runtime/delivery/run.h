@@ -15,7 +15,7 @@
 
 enum {
     RUN_MESSAGES_MAX = 64,
-    RUN_BYTES_MAX = 16384, /* of the publisher's input */
+    RUN_BYTES_MAX = 16384, /* bytes of the publisher's input */
     RUN_RECEIVERS_MAX = 1024
 };
 
@@ -32,7 +32,7 @@ static inline bool run_is_due(const struct run_tries *t)
     return t->singles >= t->due_at;
 }
 
-/* After a short run, the next try waits four times as long. */
+/* Records the length of a run. After a short one, the next try waits for four times as many messages. */
 static inline void run_tried(struct run_tries *t, size_t length)
 {
     *t = (struct run_tries){.due_at = length >= RUN_WORTHWHILE ? 0 : 4 * t->due_at + RUN_AFTER};

@@ -7,7 +7,8 @@
 
 /* ---- the request ---- */
 
-/* Each object of an origin has one of these members. */
+/* One struct serves all nested objects of a mirror or source: `external` has `api`, a transform has `src`,
+ * and `consumer` has `deliver_subject`. */
 struct part {
     slice api, src, deliver_subject;
 };
@@ -94,23 +95,24 @@ static bool may_call(const struct permissions *p, const struct copied *o, const 
     return allowed;
 }
 
-/* Two of the calls have their filter in the subject, so permissions can narrow them. */
+/* Returns whether the user may itself read the origin's messages that match the filter. Two of the API calls
+ * have their filter in the subject, so permissions can narrow them. */
 static bool may_read(const struct permissions *p, const struct copied *o, slice filter)
 {
     filter = filter.len > 0 ? filter : SLICE_LIT(">");
     const bool may_get = may_call(p, o, ".STREAM.MSG.GET.", "", SLICE_EMPTY) ||
                          may_call(p, o, ".DIRECT.GET.", "", SLICE_EMPTY) ||
                          may_call(p, o, ".DIRECT.GET.", ".", filter);
-    /* A copy has a consumer at its origin, which can drain a queue. With grants, that is a right of its own.
-     */
+    /* A mirror or source creates a consumer at its origin, which can drain a work queue. With grants, the
+     * right to get messages is therefore not enough. */
     return (may_get && !permissions_have_grants(p)) || may_call(p, o, ".CONSUMER.CREATE.", "", SLICE_EMPTY) ||
            may_call(p, o, ".CONSUMER.CREATE.", ".*", SLICE_EMPTY) ||
            may_call(p, o, ".CONSUMER.DURABLE.CREATE.", ".*", SLICE_EMPTY) ||
            may_call(p, o, ".CONSUMER.CREATE.", ".*.", filter);
 }
 
-/* A copy through an existing consumer gets whatever is delivered on that subject, whatever its own filters.
- */
+/* Returns whether the user may configure this mirror or source. If it uses an existing consumer, it gets
+ * everything on that deliver subject, so its own filters do not count. */
 static bool may_copy(struct targets_check *c, const struct copied *o)
 {
     const struct part *transforms = o->subject_transforms.items;
@@ -124,7 +126,8 @@ static bool may_copy(struct targets_check *c, const struct copied *o)
     return o->consumer.deliver_subject.len == 0 || may_capture(c, SLICE_EMPTY, o->consumer.deliver_subject);
 }
 
-/* A mirror replies to direct gets in its origin's name, so whoever purges it changes what others read. */
+/* A mirror replies to direct gets in its origin's name, so a user who purges the mirror changes what others
+ * read. */
 static bool may_mirror(struct targets_check *c, const struct copied *o)
 {
     return may_copy(c, o) && (!permissions_have_grants(c->permissions) ||

@@ -127,7 +127,7 @@ static bool may_reply_on(struct targets_check *c, slice reply)
 
 /* ---- the bodies of JetStream requests ---- */
 
-/* Each object of a request has a few of these members. */
+/* One struct serves all nested objects of a request. Each object has only some of these members. */
 struct subjects {
     slice deliver_subject, dest, api, deliver;
 };
@@ -150,7 +150,7 @@ struct request {
     struct subjects config, republish, transform;
     struct origin_stream mirror;
     struct codec_json_array sources;
-    slice deliver_subject; /* of a snapshot */
+    slice deliver_subject; /* The deliver subject of a snapshot request. */
     bool has_config, has_republish, has_transform, has_mirror;
 };
 static const struct codec_json_field request_rows[] = {
@@ -191,7 +191,8 @@ bool targets_is_call(slice subject, const char *name)
     return subject.len > 0 && memmem(subject.ptr, subject.len, name, strlen(name)) != NULL;
 }
 
-/* MQTT publishes what its streams hold, so a copy or a transform into one of them could reach any topic. */
+/* Returns whether the request gives one of MQTT's streams a mirror, source or transform. MQTT publishes what
+ * its streams hold, so that could reach any topic. */
 static bool feeds_mqtt(slice subject, const struct request *r)
 {
     return (r->has_transform || r->has_mirror || r->sources.count > 0) &&

@@ -20,11 +20,12 @@
 enum { TARGETS_REFUSAL_MAX = 2 * PERMISSIONS_RULE_TEXT + 64 };
 
 struct targets_check {
-    const struct permissions *permissions; /* of the publisher; may be NULL */
-    const struct share *share;             /* of its account; may be NULL */
-    bool is_server;                        /* a leaf node, which has the servers' reply subjects too */
-    char refusal[TARGETS_REFUSAL_MAX];     /* output, for the log: the target and the rule */
-    size_t target_len;                     /* output: the bytes of `refusal` that name the target */
+    const struct permissions *permissions; /* The publisher's permissions; may be NULL. */
+    const struct share *share;             /* The share of the publisher's account; may be NULL. */
+    /* The publisher is a leaf node, which may also use the servers' own reply subjects. */
+    bool is_server;
+    char refusal[TARGETS_REFUSAL_MAX]; /* output, for the log: the target and the rule */
+    size_t target_len;                 /* output: the bytes of `refusal` that name the target */
 };
 
 /* Returns whether the publisher may use every target itself. A reply or deliver subject may also be an inbox,
@@ -47,8 +48,8 @@ bool targets_is_call(slice subject, const char *name);
 bool targets_read_request(struct targets_check *c, const struct message *, const struct codec_json_table *,
                           void *out, void **memory);
 
-/* A redrive puts a dead letter into its stream. Returns false if the headers claim to be one, unless the
- * publisher may both publish to its subject and request that redrive. */
+/* Returns false if the headers claim to be a dead letter's, unless the publisher may both publish to the
+ * original subject and request the redrive. A redrive would put the message into that stream. */
 bool targets_allow_dead_letter(struct targets_check *c, slice hdr);
 /* Returns whether the message could be stored, and then be redriven in this account and JetStream domain. A
  * delivery to an inbox cannot, and neither can the dead letter of a consumer elsewhere. */

@@ -4,7 +4,8 @@
 #include <midge/json.h>
 #include <stdlib.h>
 
-enum { CONTEXT_MAX = 32, NAME_MAX_LEN = 64 }; /* Uberctx-* headers that are shown; longer names are not */
+/* The most Uberctx-* headers that a metric shows, and the size limit of their names. */
+enum { CONTEXT_MAX = 32, NAME_MAX_LEN = 64 };
 
 static char lower(uint8_t c)
 {
@@ -22,7 +23,7 @@ static bool name_is(slice name, const char *want)
     return true;
 }
 
-/* The next header of a block; false at its end, or where it is malformed. */
+/* Reads the next header of a block. Returns false at its end, or where it is malformed. */
 static bool next_field(struct codec_headers *parser, slice *rest, slice *name, slice *value)
 {
     struct codec_headers_event e;
@@ -36,7 +37,7 @@ static bool next_field(struct codec_headers *parser, slice *rest, slice *name, s
     return false;
 }
 
-/* The first value of that name. */
+/* Finds the first value of the header with that name. */
 static bool get(slice block, const char *want, slice *value)
 {
     struct codec_headers parser = {0};
@@ -48,7 +49,7 @@ static bool get(slice block, const char *want, slice *value)
     return false;
 }
 
-/* The n-th part between separators, counted from 0; *count gets how many there are. */
+/* Returns the n-th part between separators, counted from 0, and sets *count to the number of parts. */
 static slice part(slice text, char separator, size_t n, size_t *count)
 {
     slice found = SLICE_EMPTY;
@@ -72,7 +73,7 @@ static int hex(uint8_t c)
     return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
-/* Hex digits whose lowest bit is set. */
+/* Returns whether the text is a hexadecimal number whose lowest bit is set. */
 static bool is_odd_hex(slice text)
 {
     for (size_t i = 0; i < text.len; i++) {
@@ -82,7 +83,7 @@ static bool is_odd_hex(slice text)
     return text.len > 0 && (hex(text.ptr[text.len - 1]) & 1) != 0;
 }
 
-/* ---- what is shown ---- */
+/* ---- the headers in the metric ---- */
 
 static void put_header(struct codec_json_writer *w, slice block, const char *want)
 {
@@ -108,7 +109,7 @@ static void put_headers(struct codec_out *out, slice block, const char *const *n
     codec_json_object_end(&w);
 }
 
-/* Upper case at the front and behind each dash. */
+/* Writes the name in canonical form, with a capital at the start and after each dash. */
 static void canonical(slice name, char out[NAME_MAX_LEN])
 {
     bool upper = true;
@@ -125,7 +126,7 @@ static int by_name(const void *a, const void *b)
     return strcmp(a, b);
 }
 
-/* Jaeger's context travels in headers of any name. */
+/* Writes Uber-Trace-Id and all Uberctx-* headers, in which Jaeger carries its context. */
 static void put_jaeger(struct codec_out *out, slice block)
 {
     char names[CONTEXT_MAX][NAME_MAX_LEN];
@@ -145,7 +146,7 @@ static void put_jaeger(struct codec_out *out, slice block)
     put_headers(out, block, list, count);
 }
 
-/* ---- what is asked ---- */
+/* ---- the sampling decision ---- */
 
 static bool jaeger_asks(slice id)
 {
@@ -165,7 +166,8 @@ static bool w3c_asks(slice parent)
 {
     size_t parts;
     slice flags = part(parent, '-', 3, &parts);
-    return parts == 4 && flags.len == 2 && hex(flags.ptr[0]) < 8 && is_odd_hex(flags); /* Go reads 7 bits */
+    /* The Go server parses the flags as a signed byte. */
+    return parts == 4 && flags.len == 2 && hex(flags.ptr[0]) < 8 && is_odd_hex(flags);
 }
 
 bool trace_headers_sampled(slice block, struct codec_out *json)

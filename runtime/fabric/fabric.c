@@ -13,7 +13,8 @@
 
 void fabric_cluster(const struct fabric *shared, char name[ROUTE_NAME], bool *dynamic)
 {
-    struct fabric *f = (struct fabric *)(uintptr_t)shared; /* for its lock */
+    /* The cast drops const in order to take the lock. */
+    struct fabric *f = (struct fabric *)(uintptr_t)shared;
     pthread_mutex_lock(&f->lock);
     memcpy(name, f->cluster, ROUTE_NAME);
     *dynamic = f->cluster_dynamic;
@@ -35,7 +36,7 @@ static void make_cluster_name(struct fabric *f)
     f->cluster[sizeof random] = '\0';
 }
 
-/* ---- who is connected ---- */
+/* ---- the set of connected routes ---- */
 
 static void free_set(struct epoch_node *n)
 {
@@ -60,7 +61,8 @@ static struct route_set *set_with(const struct route_set *old, struct route *add
     return set;
 }
 
-/* The route must be in the old set. */
+/* Returns the set without this route, which must be in it. It uses the old set's spare memory, so it cannot
+ * fail. */
 static struct route_set *set_without(const struct route_set *old, const struct route *r)
 {
     struct route_set *set = old->spare;
@@ -93,7 +95,8 @@ static const struct codec_json_strings *urls_of(const struct route *r, bool webs
     return websocket ? &r->urls.websocket : &r->urls.plain;
 }
 
-/* Those of all servers; `items` to be freed, NULL when out of memory. */
+/* Returns the client URLs of all connected servers. The caller frees `items`, which is NULL on allocation
+ * failure. */
 static struct codec_json_strings gather_urls(const struct fabric *f, bool websocket)
 {
     const struct route_set *set = atomic_load_explicit(&f->routes, memory_order_relaxed);
@@ -110,7 +113,7 @@ static struct codec_json_strings gather_urls(const struct fabric *f, bool websoc
     return all;
 }
 
-/* Clients hear of all servers that are connected. Under the lock. */
+/* Advertises the URLs of all connected servers to the clients. The caller holds the fabric's lock. */
 static void tell_clients(struct fabric *f, struct epoch_reader *r)
 {
     const struct own_client_urls *own = atomic_load(&f->client_urls);
@@ -171,8 +174,8 @@ void route_forget_urls(struct route *r)
     pthread_mutex_unlock(&f->lock);
 }
 
-/* Of a server that this one was told of, all others were told by the same; unless that was to be passed on.
- */
+/* Returns whether the new route must be gossiped. If this server learned of the peer by gossip, the same
+ * source has notified the other servers, unless it asked for the gossip to be passed on. */
 static bool is_news(const struct route *new)
 {
     if (new->link.dial == NULL)
@@ -180,7 +183,7 @@ static bool is_news(const struct route *new)
     return route_explicit(new) || server_of(new->link.dial)->gossip == GOSSIP_OVERRIDE;
 }
 
-/* Is `to` to pass it on? */
+/* Returns the gossip mode for the INFO to `to`, which says whether that server passes the gossip on. */
 static uint8_t gossip_mode(const struct route *new, const struct route *to)
 {
     if (new->link.dial != NULL)
@@ -188,8 +191,8 @@ static uint8_t gossip_mode(const struct route *new, const struct route *to)
     return route_explicit(to) ? GOSSIP_OVERRIDE : GOSSIP_DISABLED;
 }
 
-/* Who is connected to us should be connected to the new server, too: the others dial it. They hear of it
- * once, and once for each account with a connection of its own, over the like. */
+/* Announces a new server to the other connected servers, so that they dial it. Each gets one INFO on its
+ * first pooled route, and one on the route of each pinned account. */
 static void gossip(const struct route_set *set, const struct route *new, struct touched *t)
 {
     for (size_t i = 0; is_news(new) && i < set->count; i++) {
@@ -200,8 +203,8 @@ static void gossip(const struct route_set *set, const struct route *new, struct 
     }
 }
 
-/* Under the fabric's lock, which keeps what is told in order. A server that was started again has its name
- * from before, and another id. */
+/* Calls the `linked` callback for the first or last route to a server. The caller holds the fabric's lock,
+ * which keeps the calls in order. Routes are compared by name, because a restarted server has a new id. */
 static void tell_linked(const struct fabric *f, const struct route_set *set, const struct route *r,
                         bool there)
 {
@@ -212,7 +215,7 @@ static void tell_linked(const struct fabric *f, const struct route_set *set, con
         f->options.linked(f->options.linked_ctx, slice_str(r->name), there);
 }
 
-/* Under the lock: returns how many connections to the route's server the set has. */
+/* Returns the number of connections in the set to this route's server. The caller holds the fabric's lock. */
 static size_t connections_to(const struct route_set *set, const struct route *r)
 {
     size_t connections = 0;
@@ -232,8 +235,8 @@ static bool has_own_leaf_url(const struct route *r)
     return own;
 }
 
-/* The first connection to a server has come, or the last has gone: leaf nodes and other clusters get the new
- * list of addresses, and a new server hears of the other clusters. */
+/* Call this after the first connection to a server has opened, or the last has closed. It sends the new
+ * address lists to leaf nodes and gateways, and gossips the known gateways to a new server. */
 static void tell_others(struct route *r, bool came)
 {
     struct fabric *f = fabric_of(r);
@@ -262,7 +265,8 @@ bool fabric_register(struct route *r)
     bool known = (slotted && r->slot >= r->slots) || same != NULL;
     struct route_set *set = known ? NULL : set_with(old, r);
     if (set != NULL) {
-        route_send_deferred_info(r); /* once the others see the route, they write to it */
+        /* This must come first, because other loops write to the route as soon as it is published. */
+        route_send_deferred_info(r);
         publish(f, set, reader);
         r->registered = true;
         gossip(set, r, &r->link.conn.loop->touched);
@@ -306,7 +310,7 @@ bool fabric_knows(const struct fabric *f, const char *id, slice account)
 
 /* ---- accounts ---- */
 
-/* The hook of sublists. */
+/* The sublist's callback for a change of local interest. */
 static void interest_changed(void *ctx, struct epoch_reader *caller, slice subject, slice queue,
                              uint64_t before, uint64_t after)
 {
@@ -329,20 +333,23 @@ static void prefetch_adverts(void *ctx, const slice *subjects, size_t count)
 static void remote_changed(void *ctx, struct epoch_reader *caller, const struct sub *sub, bool came,
                            uint64_t local)
 {
-    if (delivery_kind(sub) == DELIVERY_MAILBOX) /* internal_sub_withdraw */
+    /* A subscription that internal_sub_withdraw has hidden is not advertised. */
+    if (delivery_kind(sub) == DELIVERY_MAILBOX)
         return;
     struct account_link *link = ctx;
     leaf_remote_changed(link, caller, sub, came, local);
-    /* Without a caller it is told of all once more: the first leaf nodes have come. */
+    /* A NULL caller means a replay of all subscriptions, after the first leaf nodes were configured. The
+     * gateways must not count them twice. */
     if (link->gateways != NULL && (caller != NULL || !link->gateways_know))
         gateway_remote_changed(link, caller, sub, came, local);
 }
 
-/* While there are no leaf nodes. */
+/* Replaces remote_changed while the server has no leaf nodes. */
 static void remote_changed_for_gateways(void *ctx, struct epoch_reader *caller, const struct sub *sub,
                                         bool came, uint64_t local)
 {
-    if (delivery_kind(sub) == DELIVERY_MAILBOX) /* internal_sub_withdraw */
+    /* A subscription that internal_sub_withdraw has hidden is not advertised. */
+    if (delivery_kind(sub) == DELIVERY_MAILBOX)
         return;
     gateway_remote_changed(ctx, caller, sub, came, local);
 }
@@ -350,7 +357,8 @@ static void remote_changed_for_gateways(void *ctx, struct epoch_reader *caller, 
 static void watch(struct account_link *link)
 {
     struct sublist *sl = link->account->sublist;
-    sublist_set_edge(sl, interest_changed, link, true); /* a reload may have brought some with the account */
+    /* The replay covers subscriptions that a reload has added together with the account. */
+    sublist_set_edge(sl, interest_changed, link, true);
     sublist_set_prefetch(sl, prefetch_adverts);
     if (link->leafs != NULL)
         sublist_set_remote(sl, remote_changed);
@@ -382,7 +390,8 @@ static bool add_account(struct fabric *f, struct account *a)
     return true;
 }
 
-/* Serves an account that is older than the first leaf nodes. Returns false on allocation failure. */
+/* Starts leaf node tracking for an account that existed before leaf nodes were configured. Returns false on
+ * allocation failure. */
 static bool watch_for_leafs(struct account_link *link)
 {
     if (link->fabric->leafs == NULL || link->leafs != NULL)
@@ -440,7 +449,7 @@ bool fabric_accounts_changed(struct fabric *f)
     return ok;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void on_trouble(int err, int sleep_ms, void *ctx)
 {
@@ -550,8 +559,8 @@ void fabric_set_compression(struct fabric *f, const struct compression *c)
         fabric_renew_routes(f);
 }
 
-/* An account's interest is told on one connection: on those that will go nothing is told any more, from
- * before others serve it. */
+/* Stops advertising on the routes that the new pool drops. An account's interest must be advertised on only
+ * one route, so this happens before other routes take their accounts over. */
 static void silence(const struct fabric *f)
 {
     const struct route_set *set = atomic_load_explicit(&f->routes, memory_order_acquire);
@@ -626,7 +635,7 @@ bool fabric_set_tls(struct fabric *f, struct net_tls_context *tls, slice name)
     return true;
 }
 
-/* ---- where others find this server, and how often it tries to find them ---- */
+/* ---- the advertised addresses and the dial settings ---- */
 
 static void free_address(struct epoch_node *n)
 {

@@ -12,7 +12,9 @@
  * that the caller is an online epoch reader (base/epoch.h).
  *
  * The fabric_set functions apply a configuration reload. They copy the strings they are given. Those that
- * return bool return false on allocation failure and leave the setting unchanged. */
+ * return bool return false on allocation failure and leave the setting unchanged.
+ *
+ * Tests: scenarios_fabric, test_fabric_sim, test_fabric_times */
 #ifndef FABRIC_FABRIC_H
 #define FABRIC_FABRIC_H
 
@@ -37,10 +39,11 @@ struct fabric_options {
     unsigned pool_size;    /* pooled connections to each server; 0: one connection, no pooling */
     const slice *accounts; /* with a pool: the pinned accounts */
     size_t account_count;
-    bool backoff;                /* double the time between attempts, up to 30 s */
-    unsigned retries;            /* further attempts to reach a server that was discovered, not configured */
-    struct codec_info info;      /* this server's INFO on routes */
-    struct client_host *clients; /* is given the URLs of other servers for its clients */
+    bool backoff;           /* double the time between attempts, up to 30 s */
+    unsigned retries;       /* further attempts to reach a server that was discovered, not configured */
+    struct codec_info info; /* this server's INFO on routes */
+    /* Receives the other servers' client URLs, to advertise them to its clients. */
+    struct client_host *clients;
     /* Route permissions: the subjects that this server accepts from peers and that it sends to them. NULL
      * allows all. INFO carries them as import and export. */
     const struct codec_permission *import, *export;

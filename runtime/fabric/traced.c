@@ -7,14 +7,15 @@
 #include <midge/subject.h>
 #include <stdlib.h>
 
-/* The peer may say where the trace goes as it may publish there. */
+/* Returns whether the peer may publish to the trace destination. */
 static bool may_send_to(struct link *l, const struct account *a, slice dest)
 {
     return !permissions_reserved_publish(dest, a->system) &&
            (l->kind->delivery != DELIVERY_LEAF || leaf_peer_may_publish(l, dest));
 }
 
-/* No other server is to trace it. Without memory it is lost. */
+/* Rewrites the headers so that no other server traces the message. Returns false on allocation failure, and
+ * the message is then lost. */
 static bool silence(struct traced *t, struct message *m)
 {
     t->on = true;
@@ -22,7 +23,7 @@ static bool silence(struct traced *t, struct message *m)
     t->hdr = (struct codec_out){.grow = delivery_text_grow};
     codec_headers_set_unchecked(&t->hdr, m->hdr, SLICE_LIT(MSG_TRACE_DEST), SLICE_LIT(MSG_TRACE_DISABLED));
     m->hdr = codec_out_slice(&t->hdr);
-    m->body = NULL; /* it has the headers as they were */
+    m->body = NULL; /* The shared body still has the old headers. */
     message_sizes(m, &t->sizes);
     return codec_out_ok(&t->hdr);
 }
@@ -61,7 +62,7 @@ bool traced_look(struct traced *t, struct link *l, struct delivery *d, struct ac
         return !ask.only && silence(t, m);
     }
     if (ask.dest.len == 0)
-        ask.dest = to; /* who has sent it here has drawn the lot */
+        ask.dest = to; /* The sending server has already made the sampling decision. */
     if (ask.dest.len == 0)
         return true;
     if (!codec_subject_is_literal(ask.dest)) {

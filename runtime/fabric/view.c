@@ -49,8 +49,8 @@ void fabric_each_route(const struct fabric *f, void (*fn)(void *ctx, const struc
     }
 }
 
-/* Its key is "origin account subject queue", with what is missing left empty. An account that has the route
- * for itself is not named on it. */
+/* The subscription's sid is "origin account subject queue", with missing parts left empty. The account is
+ * omitted for a route that is pinned to it. */
 void route_put_sid(struct codec_out *out, const struct sub *s)
 {
     const struct route *r = route_of(link_of_peer((const struct delivery_peer *)(const void *)s->target));

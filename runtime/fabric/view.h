@@ -21,7 +21,7 @@ struct route_view {
     slice remote_id, remote_name, ip;
     uint16_t port;
     bool did_solicit;               /* this server dialled the connection */
-    bool is_configured;             /* it did so because the configuration names the peer */
+    bool is_configured;             /* The configuration names the peer, as opposed to gossip. */
     int64_t started, last_activity; /* ns of Unix time */
     int64_t rtt;                    /* ns; 0: not measured yet */
     uint64_t pending, in_msgs, in_bytes, out_msgs, out_bytes, subscriptions;
@@ -33,9 +33,9 @@ struct route_view {
 struct leaf_view {
     uint64_t lid;
     char name[256], ip[64];
-    char user[256], version[32]; /* of an accepted leaf node */
-    char *jwt, *issuer;          /* of its user; NULL: none to show */
-    char *tags;                  /* of its user, as a JSON array; NULL: none */
+    char user[256], version[32]; /* The user and the server version of an accepted leaf node. */
+    char *jwt, *issuer;          /* The user's JWT and its issuer, or NULL if there is none to show. */
+    char *tags;                  /* The user's tags as a JSON array, or NULL. */
     char proxy[64];              /* the key of the trusted proxy through which it connected */
     int64_t started, last;       /* ns of Unix time: when it connected, and when it last sent bytes */
     uint64_t pending;            /* bytes to be sent */

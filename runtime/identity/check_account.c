@@ -1,4 +1,4 @@
-/* The rules of accounts: what they export, import, map and allow. */
+/* Validates the claims of an account: its exports, imports, mappings and limits. */
 #include "identity/check.h"
 #include <midge/quote.h>
 #include <midge/subject.h>
@@ -11,7 +11,7 @@ static const char *share_name(enum claim_share s)
     return s == CLAIM_STREAM ? "stream" : s == CLAIM_SERVICE ? "service" : "unknown";
 }
 
-/* Two names in one sentence. */
+/* Quotes the text into `buf` and returns `buf`, for messages that contain several quoted names. */
 static const char *quoted(slice text, char buf[QUOTED_MAX])
 {
     struct codec_out out = codec_out_on(buf, QUOTED_MAX - 1);
@@ -82,7 +82,8 @@ static void check_export(struct check *c, const struct claim_export *e)
         check_position(c, e);
 }
 
-/* No subject may lie inside another one of its kind. The first fault of each is told. */
+/* No export's subject may be a subset of another export of the same type. Only the first overlap of each
+ * export is reported. */
 static void check_overlap(struct check *c, const struct claim_export *list, size_t count)
 {
     char a[QUOTED_MAX], b[QUOTED_MAX];
@@ -101,7 +102,7 @@ static void check_overlap(struct check *c, const struct claim_export *list, size
 
 /* ---- imports ---- */
 
-/* A `$N` of a local subject: N, or 0. */
+/* Returns N if the token of a local subject is a wildcard reference `$N`, otherwise 0. */
 static unsigned long reference(slice token)
 {
     unsigned long n = 0;
@@ -190,7 +191,8 @@ static void check_import(struct check *c, const struct claim_import *im)
             c, "sharing information (for latency tracking) is only valid for services: ", im->subject, "");
 }
 
-/* Where requests of an import come from, with `*` for references. */
+/* Returns the local subject of a service import, with each `$N` replaced by `*`. The result may point into
+ * `out`. */
 static slice local_pattern(const struct claim_import *im, struct codec_out *out)
 {
     slice local = im->to.len > 0 ? im->to : im->local_subject.len > 0 ? im->local_subject : im->subject;

@@ -1,6 +1,5 @@
-/* Claims from their JSON. Most members are rows of a table; a few have forms that no table knows: maps from
- * text to numbers or objects, and lists of strings and objects mixed. Those walk over the value themselves.
- */
+/* Parses JWT claims from JSON. Most members are rows of a table. Maps with arbitrary keys, and lists that mix
+ * strings and objects, cannot be described by a table, so they have parsing functions of their own. */
 #include "identity/claims_read_private.h"
 
 #include "base/container_of.h"
@@ -13,11 +12,11 @@
 struct walk {
     struct codec_json json;
     enum codec_json_event end, event;
-    struct codec_json_token key, value; /* key: of an object */
+    struct codec_json_token key, value; /* `key` is set only in a walk over an object. */
     slice raw;                          /* the value's text */
 };
 
-/* false: it is no array or object as wanted, but null, or nothing. */
+/* Starts a walk over an array or object. Returns false if the value is not of the kind `open`. */
 static bool walk_begin(struct walk *w, slice value, enum codec_json_event open)
 {
     codec_json_init(&w->json, value);
@@ -51,7 +50,8 @@ static bool is_null(slice value)
     return slice_eq_str(value, "null");
 }
 
-/* Memory for the members of a map or list; *count is how many. false: there is not enough. */
+/* Allocates a zeroed array in the arena for the members of a map or list, and stores their number in
+ * `*count`. Returns false if the arena is full. */
 static bool take_items(slice value, enum codec_json_event open, size_t size, struct codec_arena *arena,
                        void *items, size_t *count)
 {
@@ -63,7 +63,8 @@ static bool take_items(slice value, enum codec_json_event open, size_t size, str
     return p != NULL;
 }
 
-/* When there is no room, the arena says so by itself: see jwt.c. */
+/* Returns the decoded string. If the arena is full, it returns an empty slice, and the arena records the
+ * overflow for jwt.c. */
 static slice text_of(const struct codec_json_token *string, struct codec_arena *arena)
 {
     if (string->plain)
@@ -80,7 +81,7 @@ static bool read_object(const struct codec_json_table *table, void *into, slice 
     return codec_json_read(table, into, json, &options, &error);
 }
 
-/* ---- forms of their own ---- */
+/* ---- custom parsers ---- */
 
 static bool read_share(slice value, void *member, struct codec_arena *arena)
 {
@@ -117,7 +118,8 @@ static bool read_revocations(slice value, void *member, struct codec_arena *aren
     return true;
 }
 
-/* An array of them, or one string with commas between, whose letter case does not count. */
+/* Parses the source networks: an array of strings, or one comma-separated string, which is converted to lower
+ * case. */
 static bool read_sources(slice value, void *member, struct codec_arena *arena)
 {
     struct codec_json_strings *sources = member;
@@ -125,7 +127,7 @@ static bool read_sources(slice value, void *member, struct codec_arena *arena)
     size_t count, n = 0;
     if (is_null(value))
         return true;
-    *sources = (struct codec_json_strings){NULL, 0}; /* a member may stand twice: the last one counts */
+    *sources = (struct codec_json_strings){NULL, 0}; /* If the key occurs twice, the last value wins. */
     if (walk_begin(&w, value, CODEC_JSON_ARRAY)) {
         if (!take_items(value, CODEC_JSON_ARRAY, sizeof(slice), arena, &sources->items, &count))
             return false;
@@ -162,7 +164,7 @@ static bool read_sources(slice value, void *member, struct codec_arena *arena)
     return true;
 }
 
-/* Percent, or "headers". */
+/* Parses a sampling rate: a percentage, or "headers", which is stored as 0. */
 static bool read_sampling(slice value, void *member, struct codec_arena *arena)
 {
     struct codec_json json;
@@ -186,7 +188,7 @@ static bool read_sampling(slice value, void *member, struct codec_arena *arena)
         .name = (key), .name_len = sizeof(key) - 1, .type = CODEC_JSON_T_CUSTOM,                          \
         .offset = offsetof(T, member), .size = sizeof(((T *)0)->member), .read = (fn), .refusal = (words) \
     }
-/* An object that is always there, if empty. */
+/* A row for a nested object without a presence flag. An absent object stays empty. */
 #define ROW_OBJECT(T, member, key, tab)                                                 \
     {                                                                                   \
         .name = (key), .name_len = sizeof(key) - 1, .type = CODEC_JSON_T_OBJECT,        \
@@ -212,7 +214,7 @@ static const struct codec_json_field window_rows[] = {ROW(struct claim_window, s
                                                       ROW(struct claim_window, end, "end", STRING)};
 static TABLE(window_table, "jwt.TimeRange", struct claim_window, window_rows);
 
-/* Flat in the JSON. */
+/* The rows of struct claim_user_limits. Its permissions are not nested in the JSON. */
 #define LIMIT_ROWS(T, at)                                                                             \
     ROW_OBJECT(T, at permissions.publish, "pub", &rules_table),                                       \
         ROW_OBJECT(T, at permissions.subscribe, "sub", &rules_table),                                 \
@@ -326,7 +328,7 @@ static const struct codec_json_field scope_rows[] = {
 };
 static TABLE(scope_table, "jwt.UserScope", struct scope, scope_rows);
 
-/* A key alone, or an object with a template. */
+/* Parses a signing key: a plain string, or a scope object with a template. */
 static bool read_signer(struct walk *w, struct claim_signer *signer, struct codec_arena *arena)
 {
     struct scope scope = {.kind = SLICE_EMPTY};

@@ -1,7 +1,8 @@
-/* The container: three chunks of base64 with dots between, a header, the claims and a signature.
+/* A JWT consists of three base64 chunks separated by dots: the header, the claims and the signature.
  *
- * A token is one block: the struct, the decoded claims that its strings point into, and an arena for what had
- * to be made. How large that must be is found out by reading once into a scratch that grows. */
+ * A token is one block: the struct, the decoded claims that its strings point into, and an arena for arrays
+ * and unescaped strings. The arena's size is found by parsing with a guessed size, and again if the guess was
+ * wrong. */
 #include "identity/jwt.h"
 #include "codec/bytes.h"
 
@@ -15,10 +16,10 @@
 #include <stdlib.h>
 
 enum {
-    HEADER_MAX = 1024, /* of its JSON */
+    HEADER_MAX = 1024, /* The maximum size in bytes of the header's JSON. */
     VERSION = 2,
     ID_HASH = 32,
-    ID_TEXT = 52, /* of base32 */
+    ID_TEXT = 52, /* The length of the id in base32 characters. */
     SHOWN_MAX = 100,
 };
 
@@ -30,7 +31,7 @@ static bool fail(char err[JWT_ERROR_MAX], const char *text)
     return false;
 }
 
-/* "before %q after" */
+/* Writes `before`, the quoted `text` and `after` to `err`, and returns false. */
 static bool fail_with(char err[JWT_ERROR_MAX], const char *before, slice text, const char *after)
 {
     uint8_t quoted[4 * SHOWN_MAX + 3];
@@ -72,7 +73,7 @@ static bool split(slice text, struct chunks *c, char err[JWT_ERROR_MAX])
     return true;
 }
 
-/* `to` has room for 3 bytes of each 4 characters begun. */
+/* Decodes a base64 chunk. `to` must have room for decoded_max(chunk) bytes. */
 static bool decode(slice chunk, uint8_t *to, size_t *len, char err[JWT_ERROR_MAX])
 {
     size_t at;
@@ -117,7 +118,7 @@ static bool is_text(slice s, const char *low)
     return i == s.len && low[i] == '\0';
 }
 
-/* *old: the algorithm of old tokens, by its name. */
+/* Validates the header. Sets `*old` if it names "ed25519", the algorithm of version 1 JWTs. */
 static bool read_header(slice chunk, bool *old, char err[JWT_ERROR_MAX])
 {
     uint8_t json[HEADER_MAX], room[HEADER_MAX];
@@ -141,7 +142,8 @@ static bool read_header(slice chunk, bool *old, char err[JWT_ERROR_MAX])
 
 /* ---- claims ---- */
 
-/* The members beside `nats`, and what of `nats` tells how to read it. Version 1 had some outside. */
+/* The top-level members of the claims. Version 1 has the type, tags and issuer account here, while version 2
+ * has them inside `nats`. */
 struct payload {
     slice aud, jti, iss, name, sub, type, issuer_account;
     int64_t exp, iat, nbf;
@@ -213,7 +215,7 @@ enum { KINDS = sizeof kinds / sizeof kinds[0] };
 
 static void *claims_of(struct jwt *t)
 {
-    return &t->generic; /* all of the union */
+    return &t->generic; /* This is the address of the whole union. */
 }
 
 static bool read_json(const struct codec_json_table *table, void *into, slice text, struct codec_arena *arena,
@@ -242,7 +244,7 @@ static bool judge_kind(struct jwt *t, slice kind, char err[JWT_ERROR_MAX])
     return true;
 }
 
-/* What absent numbers of version 1 mean, and what it had outside of `nats`. */
+/* Sets the defaults of a version 1 JWT before parsing: an absent user limit means no limit. */
 static void migrate_before(struct jwt *t)
 {
     if (t->kind == JWT_USER)
@@ -308,7 +310,7 @@ static bool read_claims(struct jwt *t, slice text, bool generic, struct codec_ar
     return true;
 }
 
-/* ---- the block ---- */
+/* ---- allocating a token ---- */
 
 static size_t arena_at(size_t payload)
 {
@@ -316,8 +318,8 @@ static size_t arena_at(size_t payload)
     return (at + align - 1) / align * align;
 }
 
-/* A token with `room` bytes for what is made; NULL when that is too little (*need says how much) or with an
- * error. */
+/* Parses the claims into a new token with an arena of `room` bytes, and sets `*need` to the arena bytes
+ * required. Returns NULL if the arena is too small, or with `*need` 0 on any other error. */
 static struct jwt *try_read(const struct chunks *c, bool generic, size_t room, size_t *need,
                             char err[JWT_ERROR_MAX])
 {
@@ -351,10 +353,10 @@ static struct jwt *read_block(const struct chunks *c, bool generic, char err[JWT
     for (;;) {
         struct jwt *t = try_read(c, generic, room, &need, err);
         if (t == NULL && need == 0)
-            return NULL; /* not for want of room */
+            return NULL; /* The error is not a lack of arena space. */
         if (t != NULL && need + need / 4 + 64 >= room)
             return t;
-        if (t != NULL) { /* again, without what it does not need */
+        if (t != NULL) { /* The arena is much too large, so parse again with the exact size. */
             free(t);
             room = need;
             continue;
@@ -404,7 +406,7 @@ static bool check_signer(const struct jwt *t, const struct chunks *c, bool gener
     return check_signature(t, c, whole, err) && check_issuer(t, err);
 }
 
-/* `known`: it was read before, and its signer was checked then. */
+/* Parses a JWT. With `known`, its signature and issuer were verified earlier and are not checked again. */
 static struct jwt *read_token(slice text, bool generic, bool known, char err[JWT_ERROR_MAX])
 {
     struct chunks c;
@@ -525,7 +527,7 @@ static struct jwt_activations *read_activations(const struct jwt *account)
             continue;
         all->of_import[all->count] = jwt_read_kind(text, JWT_ACTIVATION, err);
         if (all->of_import[all->count] == NULL && strcmp(err, "out of memory") == 0) {
-            free_activations(all); /* That is no verdict to remember. */
+            free_activations(all); /* An allocation failure must not be cached as an invalid activation. */
             return NULL;
         }
     }
@@ -602,7 +604,8 @@ static slice next_line(slice *rest)
     return line;
 }
 
-/* The line behind the next line of dashes; its block is closed by another one. */
+/* Returns the first non-empty line after the next line of dashes, and advances `rest` past the closing line
+ * of dashes. */
 static slice next_block(slice *rest)
 {
     while (rest->len > 0) {

@@ -10,7 +10,9 @@
  *
  * Limits: JWT_MAX bytes of text, and JWT_GROWTH times the text's size in memory for the claims. JSON
  * is parsed without recursion, to the depth limit of midge/json.h. See docs/spec/accounts-auth.md, section
- * 3. */
+ * 3.
+ *
+ * Tests: test_token */
 #ifndef IDENTITY_JWT_H
 #define IDENTITY_JWT_H
 

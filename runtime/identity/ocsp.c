@@ -8,14 +8,14 @@
 #include <strings.h>
 #include <time.h>
 
-#define TIME_MAX_S INT64_C(9214646400) /* 2262 begins */
+#define TIME_MAX_S INT64_C(9214646400) /* The start of the year 2262 in Unix seconds. */
 
 const char *ocsp_status_text(enum ocsp_status s)
 {
     return s == OCSP_GOOD ? "good" : s == OCSP_REVOKED ? "revoked" : "unknown";
 }
 
-/* ---- the question ---- */
+/* ---- the request ---- */
 
 slice ocsp_request_der(X509 *cert, X509 *issuer)
 {
@@ -36,7 +36,7 @@ slice ocsp_request_der(X509 *cert, X509 *issuer)
     return own == NULL ? SLICE_EMPTY : slice_make(own, (size_t)len);
 }
 
-/* ---- the answer ---- */
+/* ---- the response ---- */
 
 static enum ocsp_rc refuse(char err[OCSP_ERROR_MAX], const char *why)
 {
@@ -45,7 +45,8 @@ static enum ocsp_rc refuse(char err[OCSP_ERROR_MAX], const char *why)
     return OCSP_UNREADABLE;
 }
 
-/* Responders choose by which digest they name a certificate. */
+/* Returns whether the response is about `cert`. The responder chooses the digest that identifies the
+ * certificate. */
 static bool is_about(OCSP_SINGLERESP *single, X509 *cert, X509 *issuer)
 {
     const OCSP_CERTID *theirs = OCSP_SINGLERESP_get0_id(single);
@@ -69,7 +70,8 @@ static OCSP_SINGLERESP *find(OCSP_BASICRESP *basic, X509 *cert, X509 *issuer)
     return NULL;
 }
 
-/* By the authority itself, or by a certificate of its that may sign answers. */
+/* Verifies that the response is signed by the issuer, or by a certificate to which the issuer has delegated
+ * OCSP signing. */
 static enum ocsp_rc check_signature(OCSP_BASICRESP *basic, X509 *issuer, char err[OCSP_ERROR_MAX])
 {
     X509_STORE *store = X509_STORE_new();

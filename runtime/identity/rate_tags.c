@@ -52,5 +52,6 @@ slice rate_tags_read(const struct codec_json_strings *tags, struct rate_limit *o
         burst = field == &out->burst ? tags->items[i] : burst;
         out->given = true;
     }
-    return out->burst > 0 && !rate_limit_applies(out) ? burst : SLICE_EMPTY; /* It would lift the default. */
+    /* A burst without a rate is invalid, because it would remove the default limit. */
+    return out->burst > 0 && !rate_limit_applies(out) ? burst : SLICE_EMPTY;
 }

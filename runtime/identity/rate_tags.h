@@ -10,11 +10,11 @@
 
 #include <midge/json.h>
 
-#define RATE_LIMIT_MAX INT64_C(1000000000000) /* of each field */
+#define RATE_LIMIT_MAX INT64_C(1000000000000) /* The maximum value of each field of a rate_limit. */
 
 struct rate_limit {
     int64_t msgs, bytes; /* each second; 0: no limit */
-    int64_t burst;       /* messages, or bytes if `msgs` is 0; 0: those of one second */
+    int64_t burst;       /* The burst in messages, or in bytes if `msgs` is 0. 0 allows one second's worth. */
     bool given;          /* the configuration or the JWT names a limit, even one of zeroes */
 };
 

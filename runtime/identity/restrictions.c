@@ -73,7 +73,8 @@ bool restriction_allows_address(const struct codec_json_strings *cidrs, const ch
 
 /* ---- hours ---- */
 
-/* For how long from that second of the day on; 0: it is outside. */
+/* Returns the seconds from `now`, a second of the day, until the window ends. Returns 0 outside the
+ * window. */
 static int64_t time_left(const struct claim_window *w, int64_t now)
 {
     int start, end;

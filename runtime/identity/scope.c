@@ -12,13 +12,14 @@ struct scope {
     bool queues; /* an entry may name a queue group after a space */
 };
 
-/* One `{{...}}` of a subject, and what it may become. */
+/* One `{{...}}` template in a subject, and the values that it can expand to. */
 struct part {
     slice text; /* with its braces */
     size_t at;
     const slice *values;
     size_t count;
-    size_t first; /* the part with the same text that came first: they always agree */
+    /* The index of the first part with the same text. Such parts always expand to the same value. */
+    size_t first;
     size_t chosen;
 };
 
@@ -59,7 +60,7 @@ static bool is_operation(slice op, const char *low)
     return op.len == strlen(low) && same_letters(op, low);
 }
 
-/* The next template from *at on. */
+/* Finds the next template at or after `*at`, and advances `*at` past it. Returns false if there is none. */
 static bool find_part(slice subject, size_t *at, struct part *p)
 {
     for (size_t i = *at; i + 4 < subject.len; i++) {
@@ -87,7 +88,7 @@ static slice operation(slice text)
     return op;
 }
 
-/* What follows "name:" in the tags. */
+/* Sets the part's values to the text after "name:" in each tag with that name. */
 static void take_tags(const struct scope *s, struct part *p, const struct codec_json_strings *tags,
                       slice name)
 {
@@ -146,7 +147,8 @@ static slice put_together(const struct scope *s, slice subject, const struct par
     return arena_concat(s->arena, pieces, n);
 }
 
-/* The next choice, the last part's values first; false: that was the last one. */
+/* Advances to the next combination of values, varying the last part fastest. Returns false after the last
+ * combination. */
 static bool next_choice(struct part *parts, size_t count)
 {
     for (size_t i = count; i-- > 0;) {
@@ -198,7 +200,7 @@ static bool expand_one(const struct scope *s, slice subject, bool strict, slice 
     if (!find_parts(s, subject, parts, &count))
         return false;
     for (size_t i = 0; i < count; i++) {
-        if (parts[i].count == 0) /* a tag that the user has not */
+        if (parts[i].count == 0) /* The user or account lacks this tag. */
             return !strict || fail(s, "generated invalid subject \"", subject, "\"");
         results *= parts[i].first == i ? parts[i].count : 1;
         if (results > SCOPE_RESULTS_MAX - *n)
@@ -235,7 +237,8 @@ static bool expand_list(const struct scope *s, const struct codec_json_strings *
     return true;
 }
 
-/* Whoever was allowed something, and now nothing, is not allowed everything. */
+/* Expands the allow and deny lists. An empty allow list would allow everything, so ">" is denied if the
+ * expansion empties the list. */
 static bool expand_rules(const struct scope *s, const struct claim_rules *rules, struct claim_rules *out)
 {
     if (!expand_list(s, &rules->allow, false, &out->allow) || !expand_list(s, &rules->deny, true, &out->deny))

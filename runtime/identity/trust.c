@@ -23,7 +23,7 @@ struct trust {
 static void add_key(struct trust *t, slice key, bool strict)
 {
     if (key.len != CODEC_NKEY_PUBLIC)
-        return; /* verifies nothing */
+        return; /* A key of another length cannot verify any JWT. */
     memcpy(t->keys[t->key_count].text, key.ptr, key.len);
     t->keys[t->key_count++].strict = strict;
 }
@@ -42,7 +42,8 @@ static size_t count_keys(const struct trust_config *cfg)
     return n;
 }
 
-/* A strict operator's own key signs nothing but itself. */
+/* Adds the operator's keys. The identity key of a strict operator is left out, because it may not sign
+ * accounts. */
 static void add_operator(struct trust *t, const struct jwt *o)
 {
     if (!o->operator.strict)

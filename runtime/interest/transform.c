@@ -11,8 +11,8 @@ enum { TOKEN_SHOWN_MAX = 400 }; /* bytes of a token in an error text */
 
 struct compiler {
     struct transform *t;
-    size_t wildcards; /* `*` of the source */
-    size_t markers;   /* tokens that the destination takes from it */
+    size_t wildcards; /* The number of `*` tokens in the source. */
+    size_t markers;   /* The number of wildcard references in the destination. */
     enum transform_use use;
     char *err;
     size_t err_size;
@@ -78,7 +78,8 @@ static bool is_blank(uint8_t c)
     return c == ' ' || c == '\t' || c == '\n' || c == '\f' || c == '\r';
 }
 
-/* The next argument; blanks behind a comma belong to it. An empty text has one empty argument. */
+/* Takes the next argument from `rest` and skips the blanks after its comma. Returns false at the end. An
+ * empty text has one empty argument. */
 static bool next_argument(slice *rest, slice *argument)
 {
     if (rest->ptr == NULL)
@@ -101,7 +102,7 @@ static size_t count_arguments(slice rest)
     return n;
 }
 
-/* Where the n-th `*` of the source stands; 0 for no such n. */
+/* Returns the token index of the source's n-th `*`, or 0 if there is none. */
 static uint32_t token_of_wildcard(const struct transform *t, int64_t n)
 {
     slice rest = t->source, token;
@@ -112,7 +113,7 @@ static uint32_t token_of_wildcard(const struct transform *t, int64_t n)
     return 0;
 }
 
-/* One more token of the source for this step. */
+/* Adds the source token of wildcard `n` to the step. Fails if the source has fewer wildcards. */
 static bool take_wildcard(struct compiler *c, struct step *s, slice token, int64_t n)
 {
     if (n > (int64_t)c->wildcards) {
@@ -128,7 +129,7 @@ static bool take_wildcard(struct compiler *c, struct step *s, slice token, int64
     return true;
 }
 
-/* `args` may be one too long by what the source without `*` has no use for. */
+/* Parses the arguments of partition(). Its wildcard indexes are ignored if the source has no wildcard. */
 static bool read_partition(struct compiler *c, struct step *s, slice token, slice args)
 {
     int64_t n;
@@ -164,7 +165,8 @@ static bool is_separator(slice text)
     return text.len == 0 || memchr(text.ptr, ' ', text.len) == NULL;
 }
 
-/* A wildcard, and for all functions but that itself a number or text. */
+/* Parses the arguments of a function on one token: a wildcard index and, except for wildcard(), a number or a
+ * separator. */
 static bool read_token_function(struct compiler *c, struct step *s, slice token, slice args)
 {
     size_t want = s->function == TRANSFORM_WILDCARD ? 1 : 2, count = count_arguments(args);
@@ -250,7 +252,7 @@ static bool compile(struct compiler *c)
     struct transform *t = c->t;
     slice rest = t->destination, token;
     while (codec_subject_token(&rest, &token)) {
-        if (token_is_gt(token)) /* the last one */
+        if (token_is_gt(token)) /* `>` is always the last token. */
             break;
         if (!compile_token(c, token))
             return false;
@@ -260,7 +262,8 @@ static bool compile(struct compiler *c)
     return true;
 }
 
-/* One block: steps, tokens of the source, texts. An argument needs a comma or is the first of its token. */
+/* Allocates the transform in one block with its steps, token indexes and texts. The number of arguments is at
+ * most the number of steps plus the number of commas. */
 static struct transform *allocate(slice source, slice destination, size_t steps)
 {
     size_t arguments = steps;
@@ -321,7 +324,7 @@ void transform_free(struct transform *t)
     free(t);
 }
 
-/* A token of a mapping's destination, before the whole is compiled. */
+/* Checks one token of a mapping's destination before compilation. Returns an error text, or NULL. */
 static const char *token_fault(slice token)
 {
     slice args;
@@ -342,7 +345,7 @@ bool transform_check(slice source, slice destination, char *err, size_t err_size
     bool after_gt = false;
     while (destination.len > 0 && codec_subject_token(&rest, &token)) {
         const char *fault = after_gt ? BAD_MAPPING "invalid transform" : token_fault(token);
-        if (fault != NULL) /* a blank is told without its token */
+        if (fault != NULL) /* The error for a blank does not name the token. */
             return fail(err, err_size, fault, after_gt || is_function(token) ? token : SLICE_EMPTY);
         after_gt = token_is_gt(token);
     }

@@ -1,4 +1,4 @@
-/* What a compiled transform makes of subjects, and the way back. */
+/* Applies a compiled transform to subjects, and reverses it. */
 #include "interest/transform_private.h"
 
 #include "base/hash.h"
@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The subject from its n-th token on; without a pointer when it has no so many. */
+/* Returns the subject from its n-th token on, counted from 0, or an empty slice if it has too few tokens. */
 static slice from_token(slice subject, size_t n)
 {
     while (n-- > 0) {
@@ -54,7 +54,7 @@ static void put_random(const struct step *s, uint64_t random, struct codec_out *
     put_number(out, s->number == 0 ? 0 : (uint32_t)(positive % s->number));
 }
 
-/* The token with a dot at `at`, unless that is not inside. */
+/* Appends the token with a dot inserted at offset `at`, unless that offset is at either end. */
 static void put_cut(slice token, size_t at, struct codec_out *out)
 {
     codec_out_put(out, slice_first(token, at));
@@ -63,7 +63,8 @@ static void put_cut(slice token, size_t at, struct codec_out *out)
     codec_out_put(out, slice_from(token, at));
 }
 
-/* Pieces of `size` behind a first one of `first` bytes (which may be 0). */
+/* Appends the token as dot-separated slices. The first has `first` bytes (0 omits it), the others `size`
+ * bytes. */
 static void put_slices(slice token, size_t first, size_t size, struct codec_out *out)
 {
     codec_out_put(out, slice_first(token, first));
@@ -76,7 +77,8 @@ static void put_slices(slice token, size_t first, size_t size, struct codec_out 
     }
 }
 
-/* Bytes up to the next separator, which is taken, too. An empty one stands between all characters. */
+/* Returns the bytes up to the next separator, and advances `rest` past that separator. An empty separator
+ * splits after each UTF-8 character. */
 static slice next_piece(slice *rest, slice separator)
 {
     slice piece = *rest;
@@ -94,8 +96,8 @@ static slice next_piece(slice *rest, slice separator)
     return piece;
 }
 
-/* Pieces that are empty are left out, but for the first of two: a token that begins with two separators gives
- * a subject that nobody can have, as in the Go server. */
+/* Appends the token with a dot for each separator, and omits empty pieces. As in the Go server, a token that
+ * begins with two separators yields a leading dot, and so an invalid subject. */
 static void put_split(slice token, slice separator, struct codec_out *out)
 {
     bool dot = false;
@@ -111,7 +113,8 @@ static void put_split(slice token, slice separator, struct codec_out *out)
 static void put_token_function(const struct step *s, slice token, struct codec_out *out)
 {
     size_t n = size_clamp(s->number);
-    if (n == 0 || n >= token.len) { /* too short for it, or no number */
+    /* The token is too short to cut, or the function has no positive length. */
+    if (n == 0 || n >= token.len) {
         codec_out_put(out, token);
         return;
     }
@@ -190,9 +193,10 @@ void transform_apply(const struct transform *t, slice subject, uint64_t random, 
     }
 }
 
-/* ---- the way back ---- */
+/* ---- reversing ---- */
 
-/* What the pattern asks of one token of the source: a literal wins over `*`. false when it asks for two. */
+/* Stores in `*asked` the value that the pattern requires of one source token. A literal takes precedence over
+ * `*`. Returns false if the pattern requires two different literals. */
 static bool asked_token(const struct transform *t, slice pattern, size_t source_token, slice *asked)
 {
     *asked = SLICE_LIT("*");
@@ -255,7 +259,7 @@ void transform_markers(slice pattern, struct codec_out *out)
     }
 }
 
-/* The next marker of a destination. */
+/* Returns the next wildcard reference of a destination, or an empty slice. */
 static slice next_marker(slice *rest)
 {
     slice token, args;

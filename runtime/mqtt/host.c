@@ -7,8 +7,9 @@
 
 #include <stdlib.h>
 
-#define END_TIMEOUT       (2 * NS_PER_SECOND)
-#define END_TIMEOUT_ALONE (5 * NS_PER_SECOND) /* Only a slow disk can be the cause then. */
+#define END_TIMEOUT (2 * NS_PER_SECOND)
+/* On a single server, only a slow disk can delay the shutdown. */
+#define END_TIMEOUT_ALONE (5 * NS_PER_SECOND)
 #define END_POLL          (NS_PER_SECOND / 500)
 #define END_POLL_MAX      (NS_PER_SECOND / 10)
 
@@ -35,7 +36,9 @@ struct mqtt_host *mqtt_host_new(struct client_host *clients, const struct mqtt_s
     h->uses_consumers = settings->uses_consumers;
     atomic_init(&h->session_expiry, settings->session_expiry);
     env_random(clients->env, &h->seed, sizeof h->seed);
-    for (size_t i = 0; i < NET_LOOPS_MAX; i++) /* A late reply to the last process must find no request. */
+    /* Request IDs begin at the start time, so that a late reply to the previous process matches no
+     * request. */
+    for (size_t i = 0; i < NET_LOOPS_MAX; i++)
         h->calls[i].last_id = (uint64_t)h->start;
     h->settings = *settings;
     atomic_init(&h->max_ack_pending, settings->max_ack_pending);
@@ -68,7 +71,7 @@ void mqtt_host_free(struct mqtt_host *h, struct epoch_reader *r)
     free(h);
 }
 
-/* After a failure the first login tries again, and reports it. */
+/* Ignores the result. After a failure, the first login tries again and reports the error. */
 static void on_prepared(void *ctx)
 {
     (void)ctx;
@@ -120,11 +123,12 @@ static void check_end(void *ctx)
     struct mqtt_host *h = ctx;
     struct mqtt_ending *e = &h->end;
     unsigned open = atomic_load(&h->open_sessions);
-    /* On other loops a will only passes from its session to the reaper, so this order misses none. */
+    /* Other loops only move a will from its session to the reaper. Counting the sessions first therefore
+     * misses no will. */
     for (const struct mqtt_account *a = mqtt_first_account(h); a != NULL; a = a->next)
         open += mqtt_reaper_wills(a->reaper) + mqtt_relay_pending(a->relay);
-    /* All sessions take their steps together, so none may finish for long. A pause of the process is no wait.
-     */
+    /* Any progress restarts the timeout, because all sessions advance together and none may finish for a long
+     * time. A pause of the process does not count as waiting. */
     int64_t waited = e->loop->now - e->checked_at;
     bool progressed = atomic_exchange(&h->has_progressed, false) || open < e->open;
     e->idle = progressed ? 0 : e->idle + (waited < END_POLL_MAX ? waited : END_POLL_MAX);
@@ -144,7 +148,7 @@ static void check_end(void *ctx)
 void mqtt_host_end(struct mqtt_host *h, struct net_loop *l, void (*done)(void *ctx), void *ctx)
 {
     if (atomic_exchange(&h->ending, true))
-        return; /* the first call ends the server */
+        return; /* Only the first call starts the shutdown. */
     h->end = (struct mqtt_ending){.loop = l, .open = UINT32_MAX, .done = done, .ctx = ctx};
     for (struct mqtt_account *a = mqtt_first_account(h); a != NULL; a = a->next) {
         mqtt_signal_all(a, MQTT_SIGNAL_SHUTDOWN, 0);

@@ -6,7 +6,9 @@
  *
  * A struct mqtt_host is the MQTT state of one server, shared by all loops. The brackets say which thread may
  * call a function. docs/spec/mqtt.md has the protocol, and docs/internals/mqtt.md follows a message through
- * this directory. */
+ * this directory.
+ *
+ * Tests: tests/cases/mqtt/, tests/scenarios/mqtt/, test_mqtt_sim, client_mosquitto, client_paho */
 #ifndef MQTT_MQTT_H
 #define MQTT_MQTT_H
 
@@ -22,26 +24,27 @@ enum { MQTT_DOMAIN_MAX = 1023 }; /* bytes of a JetStream domain */
 struct mqtt_settings {
     bool no_v5; /* refuse MQTT 5 ("version: 3") */
     bool reject_qos2_publish, downgrade_qos2_subscribe;
-    bool ack_when_stream_full; /* a full capturing stream closes no connection */
-    const slice *confirmed;    /* the subjects whose acknowledgements wait for a stream on any server */
+    /* A publisher is not disconnected when a stream that captures its message is full. */
+    bool ack_when_stream_full;
+    const slice *confirmed; /* the subjects whose acknowledgements wait for a stream on any server */
     size_t confirmed_count;
     int64_t ack_wait, api_timeout; /* ns */
     uint32_t max_ack_pending;
     uint32_t max_filters; /* per session */
     bool alone;           /* there is no cluster, gateway or leaf node */
     bool is_clustered;
-    size_t hubs;             /* the leaf connections that it dials */
-    bool is_hub;             /* it accepts leaf connections */
+    size_t hubs;             /* The number of leaf connections that this server dials. */
+    bool is_hub;             /* This server accepts leaf connections. */
     bool is_edge;            /* delivery/mqtt_edge.h */
-    int64_t replicas;        /* of the MQTT streams */
+    int64_t replicas;        /* The number of replicas of the MQTT streams. */
     bool replicas_are_given; /* `replicas` is configured, so a stream with another count is logged */
-    /* Unless they are given, a stream that cannot have `replicas` gets fewer, down to this number. */
+    /* Unless `replicas_are_given`, a stream that cannot have `replicas` gets fewer, down to this number. */
     int64_t least_replicas;
     /* [any loop] Returns how many servers of this cluster run JetStream. Returns 0 if this server does not,
      * or if `domain` names another one than its own. */
     unsigned (*cluster_size)(const void *cluster_ctx, slice domain);
     /* [any loop] Returns whether the cluster's servers agree on the time, and sets how far this server's wall
-     * clock is ahead of it. Without clustered JetStream, that clock counts as right. */
+     * clock is ahead of that time. Without clustered JetStream, that clock counts as right. */
     bool (*cluster_time)(const void *cluster_ctx, int64_t *ahead);
     /* [any loop] Returns whether a stream of the cluster acknowledges messages on this subject. It is NULL
      * without `confirm_captured`. */
@@ -50,9 +53,10 @@ struct mqtt_settings {
     bool limits_queues; /* max_queued_messages or max_queued_bytes is set */
     bool consumers_in_memory;
     int64_t consumer_inactive; /* inactive threshold of consumers in ns; 0: none */
-    bool uses_consumers;       /* sessions have the Go server's form even where queues are possible */
-    int64_t session_expiry;    /* the longest that a session lasts without a connection, in ns; 0: any time */
-    slice domain;              /* the JetStream domain to use; empty: this server's */
+    /* Sessions use consumers, as in the Go server, even where queues are possible. */
+    bool uses_consumers;
+    int64_t session_expiry; /* the longest that a session lasts without a connection, in ns; 0: any time */
+    slice domain;           /* the JetStream domain to use; empty: this server's */
     /* Returns true and sets *domain, which may be empty, if the account has a default domain of its own. It
      * is called with `ctx`, and may be NULL. */
     bool (*default_domain)(const void *ctx, slice account, slice *domain);
@@ -74,8 +78,8 @@ void mqtt_host_reloaded(struct mqtt_host *h, const struct mqtt_settings *setting
 void mqtt_loop_reloaded(struct mqtt_host *h, struct net_loop *l);
 
 /* [first loop, before the loops stop] Closes all MQTT sessions, and calls `done` when they and the waiting
- * wills are saved, or JetStream has served none for two seconds, on a single server five. A second call does
- * nothing. */
+ * wills are saved. It also calls `done` if JetStream makes no progress for two seconds, or five on a single
+ * server. A second call does nothing. */
 void mqtt_host_end(struct mqtt_host *h, struct net_loop *l, void (*done)(void *ctx), void *ctx);
 
 /* [each loop, after its last connection has closed] Fails the loop's pending JetStream requests. */

@@ -5,7 +5,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 
-#define NAMES_MAX 32 /* addresses of one name that are looked at */
+#define NAMES_MAX 32 /* The most addresses of one name that are considered. */
 
 static struct sockaddr_in *in4(struct env_addr *a)
 {
@@ -32,7 +32,7 @@ static bool read_literal(const char *host, struct env_addr *out)
 static int look_up(struct env *e, const char *host, struct env_addr *out)
 {
     struct env_addr found[NAMES_MAX];
-    /* Listeners are opened as the server starts, before it serves a client. */
+    /* Blocking is allowed here, because listeners are opened at startup, before any client is served. */
     struct blocking_policy *policy = blocking_set_policy(NULL);
     int n = env_resolve(e, host, found, NAMES_MAX), best = 0;
     blocking_set_policy(policy);

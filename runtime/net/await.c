@@ -8,7 +8,7 @@
 
 /* A task that visits one loop and returns to the loop that waits. */
 struct probe {
-    struct net_task task; /* first */
+    struct net_task task; /* Must be the first member. */
     struct await *await;
     struct net_loop *loop;
     bool returned;
@@ -53,7 +53,7 @@ static void check(void *ctx)
     struct await *a = ctx;
     if (only_stalled_are_out(a))
         finish(a);
-    else /* Without memory for the timer, the probes alone end the wait. */
+    else /* If the timer cannot be armed, only the probes end the wait. */
         net_arm(a->here, &a->timer, a->here->now + CHECK_EVERY_NS, check, a);
 }
 
@@ -107,7 +107,7 @@ struct await_all {
     struct net_loop *here;
     net_await_fn done;
     void *ctx;
-    unsigned rounds; /* of the workers, so far */
+    unsigned rounds; /* The rounds over the workers that have been started. */
 };
 
 static void await_workers(void *ctx, bool stalled)

@@ -17,12 +17,12 @@ bool net_loop_stalled(const struct net_loop *l);
 typedef void (*net_await_fn)(void *ctx, bool stalled);
 
 /* [here, online] Calls `done` once on `here`, after each of `count` consecutive loops has run the tasks that
- * were posted to it before, or is stalled. `done` may run before this returns. Without memory it runs at
- * once, with `stalled` false. */
+ * were posted to it before, or is stalled. `done` may run before this returns. On allocation failure it runs
+ * at once, with `stalled` false. */
 void net_await(struct net_loop *here, struct net_loop *first, unsigned count, net_await_fn done, void *ctx);
 
-/* [here, online] The same for all loops of `here`'s group, which serves connections, and then twice for its
- * workers, so that they have also run what those tasks posted to other workers. */
+/* [here, online] Like net_await, for all loops of `here`'s group, which serves connections, and then twice
+ * for its workers. The second round covers the tasks that the workers have posted to each other. */
 void net_await_all(struct net_loop *here, net_await_fn done, void *ctx);
 
 #endif

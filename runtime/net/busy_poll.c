@@ -11,7 +11,7 @@
 #define GAP_MAX    (1000 * US)        /* A longer gap counts as this. */
 #define GRANT      (500 * US)
 #define CREDIT_MAX (4000 * US)
-#define DEBT_MAX   (8000 * US) /* which the grants repay in about a second */
+#define DEBT_MAX   (8000 * US) /* The grants repay this much in about a second. */
 
 static int64_t least(int64_t a, int64_t b)
 {

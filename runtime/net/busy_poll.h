@@ -11,7 +11,8 @@
  * periods follow the monotonic clock, so that all loops on a request's path try at the same time.
  *
  * A `busy_poll` belongs to its loop, and all zeros is a valid start. All loops of a server share the seats.
- */
+ *
+ * Tests: test_busy_poll */
 #ifndef NET_BUSY_POLL_H
 #define NET_BUSY_POLL_H
 
@@ -22,7 +23,7 @@
 #define BUSY_POLL_NS INT64_C(100000) /* the longest poll */
 
 struct busy_poll_seats {
-    atomic_uint limit; /* of the loops that poll at once; 0 turns polling off */
+    atomic_uint limit; /* The most loops that may poll at once. 0 turns polling off. */
     atomic_uint taken;
 };
 
@@ -38,8 +39,8 @@ struct busy_poll {
  * event, or BUSY_POLL_NS have passed. Otherwise it returns at once. */
 void busy_poll(struct busy_poll *, struct busy_poll_seats *, const struct wakeup *, int epoll_fd);
 
-/* The two decisions of that function, which read no clock. This one returns true if the loop should poll
- * after the turn that ends at `now`. */
+/* This function and busy_poll_record make the decisions of busy_poll, and read no clock. Returns true if the
+ * loop should poll after the turn that ends at `now`. */
 bool busy_poll_after_turn(struct busy_poll *, int64_t now);
 /* Records how long a poll took, and whether it found work. */
 void busy_poll_record(struct busy_poll *, int64_t took, bool found);

@@ -11,7 +11,8 @@
 
 #define ENTROPY_MISSING "no source of random numbers: getrandom is refused, and /dev/urandom cannot be read"
 
-/* Returns whether there is a source. A program calls it at its start, to end with a message of its own. */
+/* Returns whether there is a source. A program calls it at startup, so that it can exit with its own error
+ * message. */
 bool entropy_is_available(void);
 
 /* Fills the buffer. Without a source it prints ENTROPY_MISSING and aborts. */

@@ -11,7 +11,7 @@
 enum { IDLE_SECONDS = 2 };
 
 struct job_pool {
-    const char *name; /* of its threads */
+    const char *name; /* The name of the pool's threads. */
     pthread_mutex_t lock;
     pthread_cond_t wake;
     struct pool_task *first, **end;

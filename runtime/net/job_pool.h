@@ -1,8 +1,10 @@
 /* job_pool.h: a queue of jobs and the threads that run them, for the real environment.
  *
- * libuv's own pool does not serve: it has one queue, so a read would wait for every password hash before it,
+ * libuv's own pool is unsuitable: it has one queue, so a read would wait for every password hash before it,
  * and it belongs to the process, so its threads would outlive an embedded server. Threads are started when
- * needed, and end after two idle seconds or with the pool. Any thread may call. */
+ * needed, and end after two idle seconds or with the pool. Any thread may call.
+ *
+ * Tests: test_job_pool */
 #ifndef NET_JOB_POOL_H
 #define NET_JOB_POOL_H
 

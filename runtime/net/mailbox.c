@@ -6,7 +6,7 @@
 #include <stdalign.h>
 #include <stdlib.h>
 
-/* Entries stand one behind the other in chunks, each behind its size. */
+/* Entries are stored back to back in chunks. Each is preceded by its size. */
 #define CHUNK_MIN 1024
 #define CHUNK_MAX 65536
 #define ALIGN     alignof(max_align_t)
@@ -15,16 +15,16 @@ enum { CACHE_LINE = 64, PREFETCH_BYTES = 256 }; /* A small message takes about t
 
 struct mail_chunk {
     struct mail_chunk *next;
-    size_t len, cap; /* of data */
+    size_t len, cap; /* The used and the allocated bytes of `data`. */
     alignas(max_align_t) uint8_t data[];
 };
 
 struct entry {
-    alignas(max_align_t) size_t size; /* with this head, rounded up */
+    alignas(max_align_t) size_t size; /* The entry's size including this header, rounded up to ALIGN. */
 };
 
-/* [owner] It is in no list and no inbox any more: whoever puts something in from here on schedules it anew.
- */
+/* [owner] Runs the owner's callback. The mailbox is in no list or inbox now, so the next sender schedules it
+ * again. */
 static void arrive(struct mailbox *m)
 {
     latch_take(&m->lock);
@@ -147,7 +147,7 @@ void mailbox_flush_foreign(struct touched *t, struct net_loop *self)
 
 /* ---- the owner ---- */
 
-/* Give back the room of what is done, and take what has come. */
+/* Subtracts the consumed entries from the counts, and moves the newly arrived chunks to `taken`. */
 static void take(struct mailbox *m)
 {
     latch_take(&m->lock);

@@ -87,7 +87,8 @@ static void largest_found(void *ctx)
         end_round(w);
 }
 
-/* The alarm may have come from pages that the last round has freed. */
+/* Measures the memory again first, because the alarm may have come from pages that the last round has
+ * freed. */
 static void begin_round(struct net_task *task, struct net_loop *l)
 {
     struct memory_watch *w = CONTAINER_OF(task, struct memory_watch, task);

@@ -16,8 +16,8 @@ struct memory_watch {
     struct net_task task; /* starts the watch, starts a round or ends one */
     struct net_timer timer;
     atomic_bool busy;       /* `task` is posted, or a round is running */
-    _Atomic size_t largest; /* the backlog that the round has found */
-    _Atomic int64_t excess; /* the bytes that it still has to free */
+    _Atomic size_t largest; /* The largest backlog that the round has found, in bytes. */
+    _Atomic int64_t excess; /* The bytes that the round still has to free. */
 };
 
 /* [any] Starts a zeroed watch before the loops have a connection, if their env has a budget. The watch must

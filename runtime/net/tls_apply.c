@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Pins also bind a context that is insecure otherwise. */
+/* Verifies the peer's certificate. Pinned keys are enforced even if the context is insecure. */
 static int verify(X509_STORE_CTX *store, void *arg)
 {
     struct net_tls *t = arg;
@@ -34,7 +34,8 @@ static bool configure(struct net_tls *t, SSL_CTX *ssl, char *err, size_t err_siz
     SSL_CTX_set_keylog_callback(ssl, NULL); /* libcurl would honour SSLKEYLOGFILE. */
     SSL_CTX_set_verify(ssl, SSL_VERIFY_PEER, NULL);
     SSL_CTX_set_cert_verify_callback(ssl, verify, t);
-    /* The library may still change the ordinary store, so the shared authorities go into another slot. */
+    /* The library that runs the session may still change the ordinary certificate store, so the shared
+     * authorities go into the separate verify store. */
     if (t->server != NULL && copy_certificate(t->ctx, ssl) &&
         SSL_CTX_set1_param(ssl, SSL_CTX_get0_param(t->ctx->ssl)) == 1 &&
         SSL_CTX_set1_verify_cert_store(ssl, SSL_CTX_get_cert_store(t->ctx->ssl)) == 1)

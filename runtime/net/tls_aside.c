@@ -5,16 +5,16 @@
 #include <stdlib.h>
 
 enum {
-    READ_SIZE = 16384 + 512, /* one record */
-    INPUT_MAX = 256 * 1024,  /* that nobody could make sense of yet */
+    READ_SIZE = 16384 + 512, /* Room for one TLS record. */
+    INPUT_MAX = 256 * 1024,  /* The limit of buffered input that OpenSSL has not consumed yet. */
     OUTPUT_MAX = 256 * 1024,
 };
 
 struct tls_aside {
     bool begun, away, back;
-    bool orphan; /* the connection has closed meanwhile */
+    bool orphan; /* The connection closed while the job was running. */
     enum net_tls_step step;
-    uint8_t *out; /* for the pipe */
+    uint8_t *out; /* The job's output, which the loop writes to the socket. */
     size_t out_at, out_len;
     char err[NET_TLS_ERROR_MAX];
 };
@@ -86,7 +86,8 @@ static enum net_tls_step fail(char *err, size_t size, const char *why)
     return NET_TLS_FAILED;
 }
 
-/* 1: something was read, 0: nothing waits, -1: it has ended. */
+/* Appends input to `t->first`. Returns 1 if bytes were read, 0 if none are available, and -1 at EOF, on an
+ * error or over INPUT_MAX. */
 static int take_input(struct net_tls *t)
 {
     size_t rest = t->first_len - t->first_at;
@@ -103,7 +104,8 @@ static int take_input(struct net_tls *t)
     return n > 0 ? 1 : n == -EAGAIN ? 0 : -1;
 }
 
-/* false: the pipe takes no more now. What it refuses for good shows when it is read. */
+/* Writes the job's output. Returns false if the socket would block. A write error is ignored, because the
+ * next read reports it. */
 static bool write_output(struct net_tls *t)
 {
     struct tls_aside *a = t->aside;
@@ -142,9 +144,9 @@ enum net_tls_step tls_aside_handshake(struct net_tls *t, char *err, size_t err_s
         return fail(err, err_size, "EOF");
     if (got == 0)
         return NET_TLS_WANT_READ;
-    /* Nobody is judged by the first bytes. */
+    /* The first step checks no peer certificate, so its job does not wait for another machine. */
     const struct env_job job = {.work = work, .done = done, .ctx = t, .waits = a->begun};
-    a->step = NET_TLS_FAILED; /* unless the job says otherwise: it may never begin when the loop ends */
+    a->step = NET_TLS_FAILED; /* The job overwrites this result. It may never run if the loop stops. */
     a->begun = a->away = true;
     net_conn_hold(t->conn);
     if (env_job(t->conn->loop->el, &job) == 0)

@@ -28,8 +28,9 @@ static bool fail(char *err, size_t size, const char *what, const char *file)
     return false;
 }
 
-/* Which keys and signatures are too weak: of others as OpenSSL's first level says (RSA below 1024 bits,
- * SHA-1), of the server's own certificate none. Whoever runs with an old one knows it, and Go serves it. */
+/* OpenSSL's security callback. A peer's keys and signatures must meet OpenSSL's level 1, which refuses RSA
+ * below 1024 bits and SHA-1. The server's own certificate is never refused as weak: the operator has chosen
+ * it, and Go serves it too. */
 static int judge_security(const SSL *ssl, const SSL_CTX *ctx, int op, int bits, int nid, void *other,
                           void *ex)
 {
@@ -91,7 +92,7 @@ static bool load_pairs(struct net_tls_context *ctx, const struct net_tls_config 
         SSL_CTX *ssl = SSL_CTX_new(TLS_server_method());
         if (ssl == NULL)
             break;
-        SSL_CTX_set_security_level(ssl, 0); /* it only holds the pair */
+        SSL_CTX_set_security_level(ssl, 0); /* This context only holds the certificate and its key. */
         if (!load_pair(ssl, &c->pairs[ctx->pair_count], err, size)) {
             SSL_CTX_free(ssl);
             return false;
@@ -103,7 +104,7 @@ static bool load_pairs(struct net_tls_context *ctx, const struct net_tls_config 
     return ctx->pair_count == c->pair_count;
 }
 
-/* ---- which certificate a client is shown ---- */
+/* ---- selecting the certificate for a client ---- */
 
 static STACK_OF(X509) * chain_of(SSL_CTX *pair)
 {
@@ -122,8 +123,8 @@ static bool is_offered(SSL *ssl, const SSL_CIPHER *suite)
     return false;
 }
 
-/* In TLS 1.2 the suite says by which kind of key the server signs: a client may know suites of one kind
- * alone. */
+/* Returns whether both sides have a cipher suite for this type of key. In TLS 1.2 the suite fixes the type of
+ * the server's key, and a client may support only one type. */
 static bool has_suite_for(SSL *ssl, EVP_PKEY *key)
 {
     int wanted = EVP_PKEY_get_base_id(key) == EVP_PKEY_RSA ? NID_auth_rsa : NID_auth_ecdsa;
@@ -141,8 +142,9 @@ static bool suits(SSL *ssl, SSL_CTX *pair, const char *name)
     X509 *leaf = SSL_CTX_get0_certificate(pair);
     if (name != NULL && !net_tls_name_matches(leaf, name))
         return false;
-    /* Not CERT_PKEY_VALID: in TLS 1.2 that wants the client to understand the authority's signature, too, and
-     * an RSA certificate of an EC authority would never do for a client that knows RSA alone. */
+    /* CERT_PKEY_VALID is too strict: in TLS 1.2 it also requires that the client supports the authority's
+     * signature. An RSA certificate from an EC authority would then never suit a client that supports only
+     * RSA. */
     int wanted = CERT_PKEY_SIGN | CERT_PKEY_EE_PARAM;
     if (SSL_version(ssl) >= TLS1_3_VERSION)
         wanted |= CERT_PKEY_EE_SIGNATURE;
@@ -151,7 +153,8 @@ static bool suits(SSL *ssl, SSL_CTX *pair, const char *name)
     return (SSL_check_chain(ssl, leaf, SSL_CTX_get0_privatekey(pair), chain_of(pair)) & wanted) == wanted;
 }
 
-/* OpenSSL calls it when it has read a ClientHello. */
+/* Selects the first certificate that suits the client, or else the first of all. OpenSSL calls it after it
+ * has read a ClientHello. */
 static int show_certificate(SSL *ssl, void *arg)
 {
     const struct net_tls_context *ctx = arg;
@@ -183,10 +186,11 @@ bool tls_set_protocol(struct net_tls_context *ctx, SSL_CTX *ssl, char *err, size
     SSL_CTX_set_options(ssl, SSL_OP_NO_RENEGOTIATION | SSL_OP_CIPHER_SERVER_PREFERENCE |
                                  SSL_OP_PRIORITIZE_CHACHA | SSL_OP_IGNORE_UNEXPECTED_EOF);
 #ifdef SSL_OP_NO_RX_CERTIFICATE_COMPRESSION
-    /* OpenSSL 3.2 would unpack what unauthenticated peers send. The Go server does not offer this either. */
+    /* OpenSSL 3.2 would decompress what unauthenticated peers send. The Go server does not offer this
+     * either. */
     SSL_CTX_set_options(ssl, SSL_OP_NO_RX_CERTIFICATE_COMPRESSION | SSL_OP_NO_TX_CERTIFICATE_COMPRESSION);
 #endif
-    /* Others are shown the certificates of the file and no more. */
+    /* With SSL_MODE_NO_AUTO_CHAIN, peers receive only the certificates in the configured file. */
     SSL_CTX_set_mode(ssl, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
                               SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
     SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF);
@@ -210,9 +214,9 @@ static bool copy_protocol(struct net_tls_context *ctx, const struct net_tls_conf
 static bool configure(struct net_tls_context *ctx, const struct net_tls_config *c, char *err, size_t size)
 {
     SSL_CTX *ssl = ctx->ssl;
-    SSL_CTX_set_num_tickets(ssl, 1); /* as the Go server sends; OpenSSL would make and encrypt two */
-    /* Clients go on with their sessions by tickets; without a name OpenSSL refuses those that had to show a
-     * certificate. */
+    SSL_CTX_set_num_tickets(ssl, 1); /* The Go server sends one ticket. OpenSSL would make and encrypt two. */
+    /* Clients resume their sessions with tickets. Without a session ID context, OpenSSL refuses to resume a
+     * session that required a client certificate. */
     static const unsigned char sessions[] = "midge";
     if (SSL_CTX_set_session_id_context(ssl, sessions, sizeof sessions - 1) != 1 ||
         (c->verify && !tls_ticket_check_expiry(ctx)) || !copy_pins(ctx, c) || !copy_protocol(ctx, c)) {

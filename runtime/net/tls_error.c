@@ -1,10 +1,10 @@
-/* What went wrong, in the words of Go's library: operators know them and search for them. */
+/* TLS error messages in the words of Go's library, which operators know and search for. */
 #include "net/tls_private.h"
 
 #include <openssl/err.h>
 #include <stdio.h>
 
-/* By the number of the alert (RFC 8446, section 6). */
+/* The texts of TLS alerts, indexed by their number (RFC 8446, section 6). */
 static const char *const alerts[] = {
     [10] = "unexpected message",
     [20] = "bad record MAC",
@@ -37,7 +37,7 @@ static const struct {
 } local[] = {
     {SSL_R_WRONG_VERSION_NUMBER, NET_TLS_NO_TLS},
     {SSL_R_HTTP_REQUEST, NET_TLS_NO_TLS},
-    {SSL_R_HTTPS_PROXY_REQUEST, NET_TLS_NO_TLS}, /* which is how a CONNECT begins, too */
+    {SSL_R_HTTPS_PROXY_REQUEST, NET_TLS_NO_TLS}, /* A plain NATS CONNECT also begins like a proxy request. */
     {SSL_R_UNSUPPORTED_PROTOCOL, "tls: client offered only unsupported versions"},
     {SSL_R_NO_SHARED_CIPHER, "tls: no cipher suite supported by both client and server"},
     {SSL_R_NO_SUITABLE_KEY_SHARE, "tls: no ECDHE curve supported by both client and server"},

@@ -4,7 +4,7 @@
 #include <openssl/x509v3.h>
 #include <strings.h>
 
-#define NOT_AN_ADDRESS (-2) /* of X509_check_ip_asc */
+#define NOT_AN_ADDRESS (-2) /* The result of X509_check_ip_asc for a malformed address. */
 
 static bool pattern_matches(slice pattern, slice host)
 {

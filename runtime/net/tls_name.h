@@ -4,7 +4,9 @@
  * without regard to case and to a final dot. A leftmost label of "*" stands for exactly one label, also in
  * "*.nats-headless", which OpenSSL refuses and Kubernetes deployments use. No other wildcard matches.
  *
- * Any thread may call it. It returns false on allocation failure. */
+ * Any thread may call it. It returns false on allocation failure.
+ *
+ * Tests: test_net_tls_name */
 #ifndef NET_TLS_NAME_H
 #define NET_TLS_NAME_H
 

@@ -51,9 +51,10 @@ bool net_staple_set(struct net_staple *s, slice der)
     return true;
 }
 
-/* ---- OpenSSL asks what to show, and shows what has come ---- */
+/* ---- OpenSSL's OCSP status callback ---- */
 
-/* It belongs to the first certificate alone. */
+/* Staples the OCSP response to the handshake. The response is valid only for the context's first
+ * certificate. */
 static int show(SSL *ssl, const struct net_tls_context *ctx)
 {
     struct net_staple *s = ctx->staple;
@@ -66,7 +67,7 @@ static int show(SSL *ssl, const struct net_tls_context *ctx)
     pthread_mutex_unlock(&s->lock);
     if (copy == NULL)
         return SSL_TLSEXT_ERR_NOACK;
-    SSL_set_tlsext_status_ocsp_resp(ssl, copy, (long)len); /* owns it */
+    SSL_set_tlsext_status_ocsp_resp(ssl, copy, (long)len); /* OpenSSL takes ownership of `copy`. */
     return SSL_TLSEXT_ERR_OK;
 }
 
@@ -90,7 +91,7 @@ void tls_staple_use(struct net_tls_context *ctx)
         SSL_CTX_set_tlsext_status_cb(ctx->ssl, on_status);
         SSL_CTX_set_tlsext_status_arg(ctx->ssl, ctx);
     }
-    if (ctx->judge.judge != NULL) { /* who comes back with a ticket would not be judged again */
+    if (ctx->judge.judge != NULL) { /* A resumed session would skip the peer check. */
         SSL_CTX_set_options(ctx->ssl, SSL_OP_NO_TICKET);
         SSL_CTX_set_num_tickets(ctx->ssl, 0);
     }

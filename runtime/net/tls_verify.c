@@ -20,7 +20,7 @@
 
 /* ---- the reason, as a sentence ---- */
 
-/* ", current time A is after B" for the certificate at fault. */
+/* Appends ": current time A is after B" (or "before") for the certificate at fault. */
 static void add_time(struct net_tls *t, const X509 *cert, bool expired, BIO *out)
 {
     time_t seconds = (time_t)(env_wall_ns(t->transport.env) / NS_PER_SECOND);
@@ -71,7 +71,7 @@ static void add_subject(const X509 *cert, BIO *out)
         BIO_printf(out, "%02x", md[i]);
 }
 
-/* Kept in the session: the handshake ends a moment later and tells it. */
+/* Stores the reason for the refusal in `t->refusal`. The handshake then fails and reports it. */
 static void explain(struct net_tls *t, X509_STORE_CTX *store, int error)
 {
     BIO *out = BIO_new(BIO_s_mem());
@@ -92,7 +92,7 @@ static void explain(struct net_tls *t, X509_STORE_CTX *store, int error)
     BIO_free(out);
 }
 
-/* ---- the judgement ---- */
+/* ---- verification ---- */
 
 static bool has_signed(X509 *issuer, X509 *x)
 {
@@ -118,7 +118,8 @@ static bool peer_sent_renewal(X509_STORE_CTX *store, const X509 *authority)
     return false;
 }
 
-/* Of the authorities with the right name the one that has signed x, if it can be one that is valid now. */
+/* Returns a new reference to the trusted authority that signed x, or NULL. It prefers an authority that is
+ * valid now. */
 static X509 *issuer_of(X509_STORE_CTX *store, X509 *x)
 {
     STACK_OF(X509) *named = X509_STORE_CTX_get1_certs(store, X509_get_issuer_name(x));
@@ -165,7 +166,7 @@ static void read_directory(X509_STORE *store, const char *path, const struct sta
             continue;
         BIO *in = pem_of_file(file);
         for (X509 *cert; in != NULL && (cert = next_certificate(in)) != NULL; X509_free(cert))
-            (void)X509_STORE_add_cert(store, cert); /* without it a peer is refused */
+            (void)X509_STORE_add_cert(store, cert); /* If this fails, the authority's peers are refused. */
         BIO_free(in);
     }
     if (dir != NULL)
@@ -177,7 +178,7 @@ static void read_directories(X509_STORE *store)
     const char *list = getenv(X509_get_default_cert_dir_env()),
                *file = getenv(X509_get_default_cert_file_env());
     struct stat bundle = {.st_ino = 0};
-    (void)stat(file != NULL ? file : X509_get_default_cert_file(), &bundle); /* there may be none */
+    (void)stat(file != NULL ? file : X509_get_default_cert_file(), &bundle); /* The file may not exist. */
     if (list == NULL || list[0] == '\0')
         list = "/etc/ssl/certs:/etc/pki/tls/certs";
     for (const char *end; list != NULL; list = *end == ':' ? end + 1 : NULL) {
@@ -188,8 +189,8 @@ static void read_directories(X509_STORE *store)
     }
 }
 
-/* All authorities of the system take most of a MiB. They are read once, when the wanted one has no file with
- * a hashed name. */
+/* Loads all authorities of the system, once. They take most of a MiB, so this happens only when the wanted
+ * authority has no file with a hashed name. */
 static void read_roots(struct net_tls_context *ctx)
 {
     pthread_mutex_lock(&ctx->roots);
@@ -197,7 +198,7 @@ static void read_roots(struct net_tls_context *ctx)
         X509_LOOKUP *file = X509_STORE_add_lookup(SSL_CTX_get_cert_store(ctx->ssl), X509_LOOKUP_file());
         ERR_set_mark();
         if (file != NULL)
-            (void)X509_LOOKUP_load_file(file, NULL, X509_FILETYPE_DEFAULT); /* there may be none */
+            (void)X509_LOOKUP_load_file(file, NULL, X509_FILETYPE_DEFAULT); /* The file may not exist. */
         read_directories(SSL_CTX_get_cert_store(ctx->ssl));
         ERR_pop_to_mark();
         ctx->has_roots = true;
@@ -217,7 +218,7 @@ static int find_issuer(X509 **issuer, X509_STORE_CTX *store, X509 *x)
     return *issuer != NULL;
 }
 
-/* OpenSSL has several names for an authority that nobody knows. */
+/* Maps OpenSSL's several errors for an unknown authority to one. */
 static int simplify(int error)
 {
     switch (error) {
@@ -322,7 +323,7 @@ static int judge_use(X509_STORE_CTX *store, uint32_t use)
     return X509_V_OK;
 }
 
-/* Go looks at the alternative names alone. */
+/* Checks the server's name. As in Go, only the subject alternative names count. */
 static int judge_name(X509_STORE_CTX *store, const struct net_tls *t)
 {
     X509 *certificate = X509_STORE_CTX_get0_cert(store);
@@ -342,7 +343,7 @@ static int judge_peer(X509_STORE_CTX *store, const struct net_tls *t)
     return error == X509_V_OK && t->server != NULL ? judge_name(store, t) : error;
 }
 
-/* The error that makes OpenSSL send the alert that Go sends to a client. To a server, Go always sends
+/* Returns the error that makes OpenSSL send the alert that Go sends to a client. To a server, Go always sends
  * bad_certificate. */
 static int alerting(int error)
 {
@@ -363,7 +364,8 @@ bool tls_verify_peer(struct net_tls *t, X509_STORE_CTX *store)
     X509_VERIFY_PARAM_set_purpose(param, X509_PURPOSE_ANY);
     X509_VERIFY_PARAM_set_time(param, (time_t)(env_wall_ns(t->transport.env) / NS_PER_SECOND));
     int error = X509_STORE_CTX_set_app_data(store, t) == 1 ? judge_peer(store, t) : X509_V_ERR_OUT_OF_MEM;
-    bool later = t->ctx->judge.staples && t->server != NULL; /* when its answer has come, too */
+    /* The peer check then waits for the server's stapled OCSP response. */
+    bool later = t->ctx->judge.staples && t->server != NULL;
     if (error == X509_V_OK && (later || tls_judge_ask(t, X509_STORE_CTX_get0_chain(store), SLICE_EMPTY)))
         return true;
     if (error != X509_V_OK)
@@ -382,7 +384,7 @@ static int judge(X509_STORE_CTX *store, void *arg)
 
 /* ---- authorities ---- */
 
-/* The next certificate of a PEM file, past everything else and what is damaged. NULL at the end. */
+/* Returns the next certificate of a PEM file, or NULL at the end. Other and damaged blocks are skipped. */
 static X509 *next_certificate(BIO *in)
 {
     for (;;) {
@@ -426,15 +428,16 @@ static bool trust_system(struct net_tls_context *ctx)
     return folder != NULL && X509_LOOKUP_add_dir(folder, NULL, X509_FILETYPE_DEFAULT) == 1;
 }
 
-/* OpenSSL reads a certificate's extensions when they are first asked for: now, and not in the first
- * handshakes, of which several threads may hold one each. */
+/* Parses the authorities' extensions now. OpenSSL would parse them at their first use, in handshakes that may
+ * run on several threads at once. */
 static void read_extensions(X509_STORE *store)
 {
     STACK_OF(X509_OBJECT) *objects = X509_STORE_get0_objects(store);
     for (int i = 0; i < sk_X509_OBJECT_num(objects); i++) {
         X509 *authority = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(objects, i));
         if (authority != NULL)
-            (void)X509_check_purpose(authority, -1, 0); /* no purpose: it reads them, and no more */
+            /* With purpose -1, the call only parses the extensions. */
+            (void)X509_check_purpose(authority, -1, 0);
     }
 }
 

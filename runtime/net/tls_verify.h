@@ -1,9 +1,9 @@
-/* tls_verify.h: is a peer's certificate good, judged as Go's library judges it.
+/* tls_verify.h: verifies a peer's certificate by the rules of Go's library.
  *
- * Where OpenSSL by itself is stricter or looser, Go's rule holds: whatever stands among the authorities is
- * trusted, an intermediate one or the client's own certificate, too; of several authorities with one name the
- * one whose key has signed is taken; of what a certificate says of its use only extendedKeyUsage counts, in
- * the whole chain. A refusal is told by the alert that Go sends, and in the log by reason and subject. */
+ * Where OpenSSL by itself is stricter or looser, Go's rule holds: every certificate in the CA file is
+ * trusted, even an intermediate or the client's own. Among authorities with the same name, the one whose key
+ * made the signature is used. Of a certificate's usage extensions only extendedKeyUsage counts, in the whole
+ * chain. A refused peer gets the alert that Go sends, and the log gives the reason and the subject. */
 #ifndef NET_TLS_VERIFY_H
 #define NET_TLS_VERIFY_H
 
@@ -11,9 +11,10 @@
 
 struct net_tls_context;
 
-/* Judge certificates by the authorities of `ca_file` (PEM, with whatever else in it); NULL: those of the
- * system. false when there is none, or no memory. The sessions of the context are net_tls ones. Whether a
- * peer must show one is the context's or the session's verify mode. */
+/* Makes the context verify certificates against the authorities in `ca_file`, or against the system's if it
+ * is NULL. The file is PEM, and its other contents are skipped. Returns false if the file has no certificate,
+ * or on allocation failure. The context's sessions must be net_tls sessions. The verify mode of the context
+ * or session decides whether a peer must present a certificate. */
 bool net_tls_trust(struct net_tls_context *ctx, const char *ca_file);
 
 #endif

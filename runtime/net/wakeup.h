@@ -2,7 +2,9 @@
  *
  * A wake-up sets a flag. The sender also writes to an eventfd, but only if the loop may be asleep.
  * (uv_async_t always writes, and its receiver spins while a sender is between its two steps.) Any thread may
- * send; all other functions belong to the loop. */
+ * send; all other functions belong to the loop.
+ *
+ * Tests: test_wakeup */
 #ifndef NET_WAKEUP_H
 #define NET_WAKEUP_H
 

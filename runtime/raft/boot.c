@@ -1,12 +1,14 @@
-/* A group that exists is not founded a second time.
+/* Keeps new servers from bootstrapping a Raft group that already exists.
  *
  * A server without a log expects as many others as its configuration names, and all of them together elect a
- * first leader. That many new servers may come to a group that has no leader just then. One of them would
- * lead it with an empty log. So they ask before each election who has a log, and while somebody has, they
- * neither campaign nor vote for each other. New servers that reach none of the old ones cannot know. */
+ * first leader. That many new servers may join a group that has no leader just then, and one of them would
+ * lead it with an empty log. So before each election they query their peers for a log. While any peer has
+ * one, they neither campaign nor vote for each other. New servers that reach none of the old ones cannot
+ * detect the group. */
 #include "raft/raft_private.h"
 
-/* Who had the only log may be gone for good. */
+/* How long a peer's log bars bootstrapping. The bar expires, because the only server with a log may be gone
+ * for good. */
 #define REMEMBERED (2 * RAFT_ELECTION_MAX)
 
 bool raft_boot_founding(const struct raft *r)

@@ -10,10 +10,11 @@
 #include "raft/wire.h"
 
 struct raft_log_reader {
-    struct raft_snapshot_file snapshot; /* its index is 0 if there is none; its peers are not kept */
+    /* The snapshot's index is 0 if there is none. Its peers are not kept. */
+    struct raft_snapshot_file snapshot;
     struct raft_log *log;
     bool damaged;
-    /* The result of raft_log_reader_next, without changes of the members. It is valid until the next call. */
+    /* The result of raft_log_reader_next, without membership changes. It is valid until the next call. */
     uint64_t index;
     struct raft_wire_entries entries;
     size_t count;

@@ -3,11 +3,11 @@
 #include <assert.h>
 #include <errno.h>
 
-/* Memory that a run keeps for the next one of its place. */
+/* The largest buffer, in bytes, that log_runs_clear keeps for reuse. */
 #define KEPT 512
 /* A run of this length is followed by another one instead of growing, which would copy it. */
 #define LONG_RUN ((size_t)16 << 10)
-#define NEXT_RUN ((size_t)64 << 10) /* the least room of that one */
+#define NEXT_RUN ((size_t)64 << 10) /* The least capacity of the run that follows a long run. */
 
 /* Returns the last run of the block, or NULL. */
 static struct log_run *find(const struct log_runs *r, uint32_t block)
@@ -33,7 +33,7 @@ static bool reserve(struct log_runs *r, size_t more)
     return true;
 }
 
-/* Behind the others; its buffer may be one that was used before. NULL: out of memory. */
+/* Appends an empty run, which may reuse an old buffer. Returns NULL on allocation failure. */
 static struct log_run *push(struct log_runs *r, struct storage_file *file, uint32_t block, uint64_t at)
 {
     if (!reserve(r, 1))

@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-/* Later entries are dropped, and the next catch-up brings them. */
+/* Entries beyond this limit are dropped, and the next catch-up brings them. */
 #define AHEAD_BYTES_MAX ((size_t)64 << 20)
 
 struct ahead_entry {

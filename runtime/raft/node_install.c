@@ -30,7 +30,7 @@ bool raft_install_holds(struct raft_node *n, const struct raft_event *e, slice b
         raft_catchup_hold(n->raft, e->now);
     if (e->to.place != RAFT_TO_CATCHUP)
         return false;
-    /* The meta group has a thread of its own. */
+    /* The meta group has a thread of its own, which may wait, so only managed groups save in this way. */
     bool may_save = n->port != NULL && n->config.raft.managed && n->error == 0 && !n->saving.out;
     if (!is_saving && !(may_save && raft_would_install(n->raft, ae, e->to) && start_saving(n, ae)))
         return false;

@@ -1,6 +1,6 @@
-/* node_private.h: the inside of a node, shared by node.c (effects, events, opening), node_sync.c (what it
- * does for the disk to be ahead of what it says), node_snapshot.c (its own snapshots), node_install.c (a
- * leader's) and node_ahead.c (entries that arrive during a catch-up). */
+/* node_private.h: the internals of a Raft node, shared by node.c (effects, events, opening), node_sync.c
+ * (making state durable before it is acknowledged), node_snapshot.c (the node's own snapshots),
+ * node_install.c (a leader's snapshots) and node_ahead.c (entries that arrive during a catch-up). */
 #ifndef RAFT_NODE_PRIVATE_H
 #define RAFT_NODE_PRIVATE_H
 
@@ -12,49 +12,59 @@
 #include "raft/wire.h"
 #include "store/storage_job.h"
 
-/* Events that come up while effects are carried out, and are stepped afterwards. */
+/* Events that arise while the node carries out the engine's effects. The node steps them afterwards. */
 struct later {
     bool failed, unreadable, applied;
-    uint64_t missing; /* a committed entry that could not be read: none behind it is handed up. 0: none */
-    uint64_t damaged; /* one that a peer was to get; 0: none */
+    /* The index of a committed entry that could not be read, or 0. No later entry is passed to the upper
+     * layer. */
+    uint64_t missing;
+    uint64_t damaged; /* The index of an entry that could not be read for sending to a peer, or 0. */
     uint64_t processed_index, applied_index;
 };
 
 struct sync {
-    struct storage_job job; /* first; with a port */
-    bool out, log, vote;    /* out: between begin and end; the node must stay */
+    struct storage_job job; /* Used if the node has a storage port. */
+    /* `out` is true from raft_node_sync_begin to raft_node_sync_end, and the node must not be freed
+     * meanwhile. `log` and `vote` say what the sync covers. */
+    bool out, log, vote;
     uint64_t op;
-    int64_t since; /* when the oldest entry that it covers was written; without one, when it began */
+    /* The time at which the oldest entry in this sync was written, or the start of the sync if it has no
+     * entry. */
+    int64_t since;
     struct raft_promise promise;
     int rc;
     struct raft_files *files;
-    uint8_t bytes[RAFT_PROMISE_SIZE];   /* of promise.idx */
-    struct storage_write promise_write; /* when the log has no writes to add it to */
+    uint8_t bytes[RAFT_PROMISE_SIZE]; /* The encoded promise for promise.idx. */
+    /* The job's only write if the log has no list of writes to append the promise to. */
+    struct storage_write promise_write;
     void (*done)(void *ctx);
     void *ctx;
 };
 
 struct draft {
-    struct raft_snapshot_draft file; /* without bytes: there is none */
+    struct raft_snapshot_draft file; /* There is no pending snapshot if `file.bytes` is NULL. */
     size_t state_len;
-    bool is_leaders; /* node_install.c */
-    bool wanted;     /* to be saved as soon as the one before is */
+    bool is_leaders; /* The snapshot came from the leader (node_install.c). */
+    bool wanted;     /* The snapshot is to be saved as soon as the previous save has ended. */
 };
 
 struct saving {
-    struct storage_job job; /* first */
+    struct storage_job job;
     struct raft_node *node;
     struct draft draft;
     bool out;
-    bool is_void;             /* another snapshot has come meanwhile, and may have removed this one's file */
-    void (*ended)(void *ctx); /* see raft_node_await_drafts; or NULL */
+    bool is_void;             /* A newer snapshot has superseded this one, and may have removed its file. */
+    void (*ended)(void *ctx); /* The callback of raft_node_await_drafts, or NULL. */
 };
 
-/* How far the upper layer is. It outlives a reopening, after which the engine starts from its snapshot. */
+/* The upper layer's progress in applying entries. It outlives a reopening, after which the engine starts from
+ * its snapshot. */
 struct upper_progress {
-    uint64_t handed;             /* the last index that it was given */
-    uint64_t processed, applied; /* what it has reported */
-    uint64_t skip_through;       /* an earlier node has handed these up; 0: the engine is past them */
+    uint64_t handed;             /* The last index that was passed to the upper layer. */
+    uint64_t processed, applied; /* The indexes that the upper layer has reported. */
+    /* After a reopening, the entries through this index are not passed up again. It is 0 once the engine is
+     * past them. */
+    uint64_t skip_through;
 };
 
 /* Append messages that are stepped later, in the order of their arrival. */
@@ -65,23 +75,26 @@ struct raft_ahead {
 
 /* The encoding of an append entry as the log stores it, and the buffer that holds it. */
 struct encoded_append {
-    struct body *buffer; /* NULL: there is none */
+    struct body *buffer; /* NULL if there is no encoding. */
     slice bytes;
 };
 
 struct raft_node {
-    struct raft_node_config config; /* for reopening; dir, group and boot are not valid */
+    struct raft_node_config config; /* Kept for reopening. Its `dir`, `group` and `boot` are not valid. */
     struct upper_progress upper;
     bool refused;  /* see raft_node_refuse */
-    bool discards; /* see raft_node_discard, like the next */
+    bool discards; /* raft_node_discard sets this field and `next_members`. */
     const struct raft_peers *next_members;
-    bool online; /* RAFT_EV_NETWORK */
+    bool online; /* The state from the last RAFT_EV_NETWORK. */
     struct raft *raft;
     struct raft_log *log;
     struct raft_recent recent;
     struct raft_ahead ahead;
-    struct raft_ahead held; /* a catch-up's messages, from the snapshot on that is being saved */
-    uint64_t saved_ahead;   /* while they are stepped: the index of that snapshot, if its file is durable */
+    /* The messages of a catch-up that are held back while its snapshot is being saved, beginning with the
+     * snapshot's own. */
+    struct raft_ahead held;
+    /* While `held` is stepped: the index of the leader's snapshot if its file is durable. Otherwise 0. */
+    uint64_t saved_ahead;
     struct raft_files files;
     struct raft_host host;
     void *ctx;
@@ -93,29 +106,32 @@ struct raft_node {
     bool busy; /* inside run() */
     struct later later;
 
-    struct raft_promise asked; /* what promise.idx will say after the next sync */
-    uint64_t op;               /* the highest that waits for a sync; 0: none */
+    struct raft_promise asked; /* The promise that the next sync will write to promise.idx. */
+    uint64_t op;               /* The highest engine operation that waits for a sync, or 0. */
     bool sync_log, sync_vote;
     bool told_sync;
-    bool has_unsynced; /* entries that no sync covers yet, of which the first was written at: */
+    /* The log has entries that no sync covers yet. The first of them was written at `unsynced_since`. */
+    bool has_unsynced;
     int64_t unsynced_since;
-    bool sync_was_slow; /* the last one has ended more than RAFT_FIRM_FOR after its `since` */
-    bool defers_sync;   /* the present step asks the host for no sync */
+    bool sync_was_slow; /* The last sync ended more than RAFT_FIRM_FOR after its `since`. */
+    bool defers_sync;   /* The current step does not request a sync from the host. */
     int64_t armed;
-    struct sync sync; /* the one in work; while it is out that alone touches promise.idx and tav.idx */
+    /* The sync in progress. While `sync.out` is set, only that sync touches promise.idx and tav.idx. */
+    struct sync sync;
     struct storage_port *port;
-    struct storage_file *promise; /* promise.idx as the storage knows it */
+    struct storage_file *promise; /* The storage's handle of promise.idx. */
 
     struct draft draft;
     struct saving saving;
 
-    uint64_t stored_commit; /* what a restart would find */
+    uint64_t stored_commit; /* The commit index that a restart would find. */
 
-    struct raft_wire_entries entries; /* of a message */
-    struct raft_wire_entries applied; /* of an entry handed up */
-    struct encoded_append received;   /* that message, while it is stepped; the caller has the reference */
-    struct encoded_append appended;   /* the log's last entry, if the present step has encoded it */
-    struct body *lent;                /* see raft_node_buffer */
+    struct raft_wire_entries entries; /* The decoded entries of a received message. */
+    struct raft_wire_entries applied; /* The decoded entries that are being passed to the upper layer. */
+    /* The received message, while it is stepped. The caller holds the reference. */
+    struct encoded_append received;
+    struct encoded_append appended; /* the log's last entry, if the present step has encoded it */
+    struct body *lent;              /* see raft_node_buffer */
     uint8_t *body;
     size_t body_cap;
 };
@@ -141,10 +157,11 @@ bool raft_install_holds(struct raft_node *n, const struct raft_event *e, slice b
 /* Steps the held messages. `saved` is the snapshot's index, or 0 if the storage could not save it. */
 void raft_install_resume(struct raft_node *n, uint64_t saved);
 
-/* node_snapshot.c: no draft so far will take the log's place; `end` also waits until the storage has none. */
+/* node_snapshot.c: cancels all pending snapshots, so that none of them compacts the log. raft_node_end_drafts
+ * also waits until the storage has finished writing. */
 void raft_node_void_drafts(struct raft_node *n);
 void raft_node_end_drafts(struct raft_node *n);
-/* Hands a draft to the storage, which must have none of this node. */
+/* Hands a pending snapshot to the storage, which must not be saving another one of this node. */
 void raft_node_submit_draft(struct raft_node *n, struct draft);
 
 #endif

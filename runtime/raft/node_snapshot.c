@@ -1,4 +1,5 @@
-/* A node's own snapshots: saved at once, or by the storage while the node goes on (node.h). */
+/* A node's own snapshots. They are saved synchronously, or by the storage while the node continues
+ * (node.h). */
 #include "raft/node_private.h"
 
 #include "base/sync_exemption.h"
@@ -41,14 +42,14 @@ enum raft_rc raft_node_snapshot(struct raft_node *n, int64_t now, slice state, b
     enum raft_rc rc = head_of(n, force, &s);
     if (rc != RAFT_OK)
         return rc;
-    /* A failed snapshot is no write error: the log still has all. */
+    /* A failed snapshot does not put the node into its error state, because the log still has all entries. */
     if (raft_files_save_snapshot(&n->files, &s) != 0)
         return RAFT_WRITE_ERROR;
     raft_node_void_drafts(n);
     return tell_saved(n, now, s.index, state.len);
 }
 
-/* ---- by the storage ---- */
+/* ---- saving through the storage ---- */
 
 enum raft_rc raft_node_draft(struct raft_node *n, slice state)
 {
@@ -81,7 +82,7 @@ static void on_written(struct storage_job *job, int rc)
     if (is_leaders && !s->is_void)
         raft_install_resume(n, rc == 0 ? index : 0);
     raft_ahead_clear(&n->held);
-    /* Somebody may have begun to catch up from the log meanwhile: then it stays. */
+    /* A follower may have begun to catch up from the log meanwhile. The log is then not compacted. */
     if (rc == 0 && !is_leaders && !s->is_void && head_of(n, false, &head) == RAFT_OK)
         tell_saved(n, n->now, index, len);
     if (s->ended != NULL)

@@ -1,4 +1,5 @@
-/* A node's syncs, in three steps: what is asked for, the disk, what may be told now (node.h). */
+/* A node's syncs, in three steps: collect what must become durable, write and fsync it, and notify the engine
+ * (node.h). */
 #include "raft/node_private.h"
 
 #include "base/container_of.h"
@@ -27,7 +28,8 @@ bool raft_node_sync_begin(struct raft_node *n)
     return true;
 }
 
-/* First the log, then the promise that speaks of it; term and vote with it when they changed. */
+/* Syncs the log first, and then the promise that refers to it. The term and vote are saved with the promise
+ * if they changed. */
 void raft_node_sync_run(struct raft_node *n)
 {
     int rc = 0;
@@ -43,7 +45,7 @@ void raft_node_sync_run(struct raft_node *n)
     n->sync.rc = rc;
 }
 
-/* ---- ... by the storage ---- */
+/* ---- syncing through the storage ---- */
 
 /* [storage] The promise in the journal has made term and vote durable. tav.idx repeats them, for the Go
  * server and in case promise.idx is damaged. */
@@ -62,7 +64,7 @@ static void on_synced(struct storage_job *job, int rc)
     s->done(s->ctx);
 }
 
-/* The promise, behind the entries that it speaks of. */
+/* Appends the write of the promise to `told`, after the writes of the entries that it refers to. */
 static int add_promise(struct raft_node *n, struct raft_log_told *told)
 {
     struct sync *s = &n->sync;
@@ -85,7 +87,8 @@ void raft_node_sync_submit(struct raft_node *n, void (*done)(void *ctx), void *c
     s->done = done;
     s->ctx = ctx;
     s->files = &n->files;
-    /* Of a file whose sync has failed in the background nothing is sure: the next life puts it in order. */
+    /* The contents of a file whose background fsync has failed are uncertain. The sync fails, and reopening
+     * the node repairs the file. */
     int rc = storage_suspect(n->port, n->files.dir, &block) ? -EIO : 0;
     if (rc == 0 && s->log)
         rc = raft_log_sync_told(n->log, &told);
@@ -134,7 +137,8 @@ bool raft_node_sync_extend(struct raft_node *n)
 void raft_node_leave_files(struct raft_node *n)
 {
     if (n->files.edits.count > 0 && n->error == 0)
-        (void)storage_edit_later(n->port, n->files.dir, &n->files.edits); /* Nothing was promised by them. */
+        /* No promise depends on these edits, so a failure is harmless. */
+        (void)storage_edit_later(n->port, n->files.dir, &n->files.edits);
 }
 
 bool raft_node_is_firm(const struct raft_node *n)

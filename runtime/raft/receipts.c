@@ -7,10 +7,10 @@
  *
  * With `commits_written` a receipt is *firm*: a start after a kill finds the entry, and the member's fsyncs
  * keep up. The driver knows both, and withdraws the flag otherwise (node_sync.c). An entry commits when every
- * member has it so. Each quorum then includes a member that still has the entry and refuses a candidate
+ * member has it firmly. Each quorum then includes a member that still has the entry and refuses a candidate
  * without it, unless a whole quorum has lost power before its fsyncs. rollback.c deals with that case.
  *
- * No receipt is a sign of life. */
+ * A receipt does not count as contact with the peer. */
 #include "raft/raft_private.h"
 
 static bool may_be_firm(const struct raft *r)
@@ -46,7 +46,8 @@ static bool is_recent(const struct raft *r, uint64_t index)
     return index > age->index && r->now - age->since <= RAFT_FIRM_FOR;
 }
 
-/* The leader's first entry and each change of members must be synced, so the members here are settled. */
+/* Commits the entries that every member has firmly. The leader's first entry and each membership change must
+ * be committed by fsync, so the membership is settled here. */
 static void commit_written(struct raft *r)
 {
     const struct raft_membership *members = raft_members_now(&r->members);
@@ -82,7 +83,7 @@ void raft_recv_receipt(struct raft *r, const struct raft_append_response *receip
         p->firm = receipt->index;
         if (own_is_firm)
             commit_written(r);
-        p = raft_peer_of(r, receipt->peer); /* A commit may have moved it. */
+        p = raft_peer_of(r, receipt->peer); /* A commit may have moved or removed the peer's record. */
     }
     if (p == NULL || !r->leading || receipt->index != r->log.last)
         return;

@@ -29,11 +29,12 @@ struct raft_recent {
  * `buffer`. Does nothing if the cache is full, or on allocation failure. */
 void raft_recent_add(struct raft_recent *, uint64_t index, const struct raft_append *, slice encoded,
                      struct body *buffer);
-/* Removes and returns that index, or returns NULL if it is not here. Frees all earlier ones. */
+/* Removes and returns the entry at `index`, or returns NULL if it is not cached. Frees all earlier
+ * entries. */
 struct recent_append *raft_recent_take(struct raft_recent *, uint64_t index);
 /* Frees what raft_recent_take has returned. */
 void raft_recent_free(struct recent_append *);
-/* Empties the cache. Call it when the log loses its end, and at the close. */
+/* Empties the cache. Call it when the end of the log is truncated, and at the close. */
 void raft_recent_clear(struct raft_recent *);
 
 #endif

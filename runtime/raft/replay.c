@@ -8,8 +8,9 @@
 
 struct replay {
     struct raft_files *files;
-    struct seqset touched; /* blocks */
-    /* The journal's last run has appended to this block, up to this size. 0: that run is a cut. */
+    struct seqset touched; /* The numbers of the blocks that the replay has written. */
+    /* The journal's last run has appended to this block, up to this size. `open_block` is 0 if that run is a
+     * cut. */
     uint32_t open_block;
     uint64_t open_end;
 };
@@ -30,8 +31,8 @@ static int find_open_end(void *ctx, const struct journal_entry *e)
     return 0;
 }
 
-/* The block ends at the entry's place, and gets its bytes. Nothing touches the open block beyond the
- * journal's end, because a kill during the replay must not lose those entries either. */
+/* Truncates the block at the entry's offset, and writes the entry's bytes. The open block is not touched
+ * beyond the journal's end, because a kill during the replay must not lose those entries either. */
 static int put_run(struct replay *r, const struct journal_entry *e)
 {
     bool is_open = e->block == r->open_block;
@@ -43,14 +44,15 @@ static int put_run(struct replay *r, const struct journal_entry *e)
     if (!block_path(r->files, e->block, path))
         return -ENAMETOOLONG;
     int rc = disk_open(r->files->disk, path, DISK_WRITE, &f);
-    if (rc == -ENOENT) /* it was removed: the journal has created those that are needed */
+    /* The block was removed. The journal's edits have created all blocks that are needed. */
+    if (rc == -ENOENT)
         return 0;
     if (rc != 0)
         return rc;
     rc = disk_file_stat(f, &st);
     if (rc == 0 && st.size > e->offset && !is_open)
         rc = disk_truncate(f, e->offset);
-    if (rc == 0 && st.size >= e->offset && len > 0) { /* else it is damaged, and ends before this */
+    if (rc == 0 && st.size >= e->offset && len > 0) { /* A shorter block is damaged, and is left as it is. */
         ssize_t n = disk_pwrite(f, e->bytes.ptr, len, e->offset);
         rc = n < 0 ? (int)n : 0;
     }
@@ -64,7 +66,8 @@ static int put_entry(void *ctx, const struct journal_entry *e)
     return e->block == 0 ? raft_files_put_told(r->files, e->bytes) : put_run(r, e);
 }
 
-/* Whatever the killed process saw of them: now they are on the disk. */
+/* Makes the replayed blocks durable. The page cache may hold bytes of them that the killed process never got
+ * onto the disk. */
 static int renew_touched(struct replay *r)
 {
     char path[DISK_PATH_MAX], dir[DISK_PATH_MAX];
@@ -96,7 +99,7 @@ int raft_settle_journal(const struct raft_files *f, struct storage_port *port)
     return rc < 0 ? rc : storage_claimed(port, f->dir);
 }
 
-/* Files whose sync has failed since this process began, in an earlier life of the group. */
+/* Replaces with fresh copies the files whose fsync failed while this process had the group open earlier. */
 static int renew_suspects(struct raft_files *f, struct storage_port *port)
 {
     char path[DISK_PATH_MAX], dir[DISK_PATH_MAX];

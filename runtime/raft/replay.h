@@ -1,18 +1,21 @@
-/* replay.h: at a start: what the storage's journal has of a group goes into its files, before they are read.
+/* replay.h: at a start, writes a group's part of the storage's journal into the group's files, before they
+ * are read.
  *
- * The journal tells, sync by sync, where a block was cut and what it got since (log_runs.h), and the promise
- * behind that. Played in order this makes the files what they were at the last sync, or later. Unless the
- * last run is a cut, its block keeps what follows that run: receipts may have committed those entries, and
- * opening the log cuts off what is torn or does not continue it. Then copies
- * that are synced take their places, and the journal's part is void. Blocks on the owner's thread; 0 or
- * -errno, after which all can be tried again. */
+ * For each sync, the journal records where a block was cut and which bytes it got since (log_runs.h), and
+ * then the promise. Replaying these in order restores the files to their state at the last sync, or a later
+ * one. Unless the last run is a cut, its block keeps what follows that run: receipts may have committed those
+ * entries, and opening the log cuts off what is torn or does not continue it. Then fsynced copies replace the
+ * files, and the group's journal entries are cancelled. The calls block on the owner's thread. They return 0
+ * or -errno, and can be repeated after a failure.
+ *
+ * Tests: test_raft_journal */
 #ifndef RAFT_REPLAY_H
 #define RAFT_REPLAY_H
 
 #include "raft/files.h"
 #include "store/storage_job.h"
 
-/* Nothing to do when the last stop was clean. */
+/* Replays the group's journal entries. After a clean stop there are none. */
 int raft_replay(struct raft_files *files, struct storage_port *port);
 /* Syncs into the group's files what this process has put into the journal for them, and voids it there.
  * Needed after raft_replay when a directory is opened a second time, because opening may rewrite the files.

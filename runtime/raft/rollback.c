@@ -7,7 +7,7 @@
  *   1. A member that has had no leader since its start campaigns with at least `restart_term`, which comes
  * from the clock. So the new history reuses no term of the lost one, and outranks it in every election.
  *      That includes a stream or consumer that begins again because all its members have lost their logs.
- *      Only the chosen first leader of a new group knows that it does not.
+ *      Only the chosen first leader of a new group knows that no history was lost.
  *   2. A member whose committed entries contradict its leader's log reports RAFT_NOTE_DIVERGED. */
 #include "raft/rollback.h"
 
@@ -28,7 +28,8 @@ uint64_t raft_next_term(const struct raft *r)
     return leaps ? r->cfg.restart_term : r->term + 1;
 }
 
-/* The term of a snapshot can be too low (raft_rename_end), so there only a leap is evidence. */
+/* Returns true if the leader's entry at `theirs` contradicts a committed entry here. A snapshot's term can be
+ * too low (raft_rename_end), so within the snapshot only a difference of more than RAFT_TERM_LEAP counts. */
 static bool has_other_entry(const struct raft *r, uint64_t committed, struct raft_pos theirs)
 {
     if (theirs.index == 0 || theirs.index > committed)

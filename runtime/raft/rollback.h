@@ -1,4 +1,5 @@
-/* rollback.h: what a member knows even if its disk is a restored snapshot. Runs on the group's loop. */
+/* rollback.h: a check of log entries that holds even if the member's disk was restored from a snapshot. Runs
+ * on the group's loop. */
 #ifndef RAFT_ROLLBACK_H
 #define RAFT_ROLLBACK_H
 

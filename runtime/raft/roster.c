@@ -1,8 +1,9 @@
 /* The roster: the members that peers.idx names.
  *
- * It follows the membership in effect. But a log that has lost entries may have lost those that added
- * members, and then tells of a smaller group that is long gone: perhaps of this member alone. So while the
- * log is in doubt nobody is taken off the roster, and "all have voted" means all who are on it, too. */
+ * The roster follows the membership in effect. But a damaged log may have lost the entries that added
+ * members, and then describes an old, smaller group, perhaps of this member alone. So while the log may be
+ * incomplete, no member is removed from the roster, and a unanimous vote needs every member of the roster
+ * too. */
 #include "raft/raft_private.h"
 
 #include "base/array.h"

@@ -1,27 +1,31 @@
-/* appender.h: appends to a file and has it on disk, in one step that passes the system's cache by.
+/* appender.h: appends to a file durably, in one synchronous write that bypasses the page cache.
  *
- * Bytes are gathered, then written as whole pages (DISK_DIRECT): the last page of the time before once more,
- * and zeros behind the end. For the journal, which nobody reads while it is written. One thread at a time. */
+ * Bytes are gathered, then written as whole pages (DISK_DIRECT): the partial last page of the previous flush
+ * is written again, and zeros pad the end. It serves the journal, which is never read while it is written.
+ * One thread at a time.
+ *
+ * Tests: test_appender */
 #ifndef STORE_APPENDER_H
 #define STORE_APPENDER_H
 
 #include "base/disk.h"
 
-/* All zero: at the beginning of a file. */
+/* Zeroed memory is an appender at the beginning of a file. */
 struct appender {
-    uint64_t size;   /* of what is on disk */
-    size_t gathered; /* bytes behind that */
-    bool failed;     /* some of them found no memory */
-    uint8_t *pages;  /* from the page in which `size` lies */
+    uint64_t size;   /* The bytes that are durable in the file. */
+    size_t gathered; /* The buffered bytes that follow `size`. */
+    bool failed;     /* An allocation has failed since the last flush. */
+    uint8_t *pages;  /* The buffer, which begins with the page that contains offset `size`. */
     size_t cap;
 };
 
-/* n more bytes, for the caller to fill. NULL without memory: then appender_flush fails. */
+/* Returns room for `n` more bytes, which the caller fills. Returns NULL on allocation failure, and
+ * appender_flush then fails. */
 uint8_t *appender_room(struct appender *, size_t n);
-/* Write and sync what was gathered: 0 or -errno. Either way it is gone from here; after a failure it may or
- * may not be in the file, and `size` is as it was. */
+/* Writes and syncs the buffered bytes, and drops them from the buffer in any case. Returns 0 or -errno. After
+ * a failure the bytes may or may not be in the file, and `size` is unchanged. */
 int appender_flush(struct appender *, struct disk_file *);
-/* For another file. */
+/* Frees the buffer. The appender can then be used for another file. */
 void appender_free(struct appender *);
 
 #endif

@@ -14,8 +14,8 @@ struct store;
 
 struct store_applied {
     uint64_t group; /* a hash of the group's name */
-    uint64_t term;  /* of the log's last entry */
-    uint64_t index; /* 0: none */
+    uint64_t term;  /* The term of the log's last entry. */
+    uint64_t index; /* 0 if no position is recorded. */
 };
 
 /* Notes that the store's changes so far include those of the entries up to this position. */

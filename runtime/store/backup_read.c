@@ -9,7 +9,8 @@
 #define MAGIC     "NATSARC1"
 #define MAGIC_LEN 8
 
-/* S2 padding unpacks to nothing. No backup has more of it before its first byte than the largest chunk. */
+/* The most input that may precede the first decompressed bytes. S2 padding decompresses to nothing, and no
+ * backup begins with more padding than the largest chunk. */
 #define UNKNOWN_MAX (UINT64_C(17) << 20)
 
 enum store_rc backup_reader_fail(struct backup_reader *r, enum store_rc rc, const char *fmt, ...)

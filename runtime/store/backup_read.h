@@ -34,13 +34,15 @@ struct backup_reader {
     struct backup_sink sink;
     /* The caller may read these. The states have only `msgs`, `bytes`, `first`, `last` and `last_ts`. */
     enum backup_form form;
-    struct store_state announced; /* when the backup began */
-    struct store_state state;     /* after the latest amendment */
-    uint64_t messages;            /* read so far, including those that an amendment removes */
-    char why[256];                /* after an error, in the Go server's words; a callback may set it */
+    struct store_state announced; /* The stream's state when the backup began. */
+    struct store_state state;     /* The stream's state after the latest amendment. */
+    uint64_t messages;            /* The messages read so far, including those that an amendment removes. */
+    /* The reason for an error, in the Go server's words. A callback may set it. */
+    char why[256];
 
     struct s2_reader s2;
-    struct byte_buf packed, plain, amendment; /* incomplete: a chunk, an entry, an amendment */
+    /* These buffer an incomplete S2 chunk, an incomplete entry and an incomplete amendment. */
+    struct byte_buf packed, plain, amendment;
     uint64_t fed, next;
     bool has_state, awaits_amendment, ended;
 };
@@ -58,7 +60,8 @@ enum store_rc backup_reader_fail(struct backup_reader *, enum store_rc rc, const
 enum { BACKUP_WHY_MAX = 256 };
 bool backup_entry_fits(slice name, uint64_t seq, uint64_t size, char why[BACKUP_WHY_MAX]);
 
-/* Returns whether a client can have published to the subject. Any other could forge protocol lines. */
+/* Returns whether a client can have published to the subject. Any other subject could forge protocol
+ * lines. */
 bool backup_is_subject(slice);
 
 #endif

@@ -31,7 +31,8 @@ static enum store_rc next_range(struct store_deletes *d)
     seqset_free(&d->set);
     struct byte_reader r = byte_reader_of(slice_from(buf_view(&d->blocks), d->at));
     if (!stream_state_get_block(&r, &first, &count, &d->set))
-        return STORE_NO_MEMORY; /* The bytes were decoded before. */
+        /* The bytes have been decoded once already, so only an allocation can fail. */
+        return STORE_NO_MEMORY;
     d->at = d->blocks.len - reader_left(&r);
     d->first = first;
     d->end = first + count;

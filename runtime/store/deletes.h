@@ -9,9 +9,9 @@
 
 struct store_deletes {
     struct byte_buf blocks; /* a copy of the encoded list */
-    size_t at;              /* of the next block in it */
-    struct seqset set;      /* of the present block */
-    uint64_t first, end;    /* the present range, without `end` */
+    size_t at;              /* The offset of the next delete block in `blocks`. */
+    struct seqset set;      /* The sequences of the current delete block. */
+    uint64_t first, end;    /* The range that is being removed. `end` is exclusive. */
 };
 
 /* Copies the delete blocks (format/stream_state.h) into an empty list. Returns STORE_BAD_STATE if they cannot

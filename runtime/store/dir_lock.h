@@ -13,19 +13,19 @@
 
 #define DIR_LOCK_FILE "midge.lock"
 
-/* A zeroed one holds nothing. */
+/* A zeroed dir_lock holds no lock. */
 struct dir_lock {
     struct disk *disk;
     struct disk_file *dir;
     struct disk_file *file;
-    char *path; /* of the file */
+    char *path; /* The path of the lock file. */
 };
 
 /* Locks an existing directory for a process that will write to it. Returns -EWOULDBLOCK if another process
  * holds it, and the cause if the directory is not writable. A full disk is no error. Holds nothing after a
  * failure. */
 int dir_lock_take(struct dir_lock *, struct disk *, const char *dir);
-/* The same for a process that only reads: creates no file. */
+/* Works like dir_lock_take for a process that only reads, and creates no file. */
 int dir_lock_take_to_read(struct dir_lock *, struct disk *, const char *dir);
 /* Returns false if the file system supports neither lock, so that the directory is not protected. */
 bool dir_lock_is_held(const struct dir_lock *);

@@ -9,16 +9,16 @@ enum { INLINE_MAX = 4096 }; /* subjects or messages */
 
 struct remains {
     struct subject_index *index;
-    struct store *memory_store; /* which has reported its end, and calls no hook any more */
+    struct store *memory_store; /* This store has already reported its end, and calls no hook any more. */
 };
 
 static void free_remains(void *ctx)
 {
-    TURN_EXEMPT(); /* The owner gets here with much only if no job could run. */
+    TURN_EXEMPT(); /* The owner's thread frees a large store here only if no job could run. */
     struct remains *r = ctx;
     subject_index_free(r->index);
     if (r->memory_store != NULL)
-        (void)store_destroy(r->memory_store); /* That cannot fail. */
+        (void)store_destroy(r->memory_store); /* Destroying a memory store cannot fail. */
     *r = (struct remains){0};
 }
 

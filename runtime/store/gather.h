@@ -1,4 +1,4 @@
-/* gather.h: decides whether a group commit waits for the clients that the last one has served.
+/* gather.h: decides whether a group commit waits for the clients that the previous commit has served.
  *
  * A client that waits for each reply sends its next request just after the next fsync has begun. Such clients
  * split into two sets that take turns, and every request waits for two fsyncs. So after a slow fsync the next
@@ -7,7 +7,9 @@
  * waits rare.
  *
  * `arrived` is the number of requests so far, and times are monotonic nanoseconds. The functions read no
- * clock and allocate nothing. Zeroed memory is the initial state. One thread at a time. */
+ * clock and allocate nothing. Zeroed memory is the initial state. One thread at a time.
+ *
+ * Tests: test_gather */
 #ifndef STORE_GATHER_H
 #define STORE_GATHER_H
 
@@ -15,14 +17,15 @@
 #include <stdint.h>
 
 struct gather {
-    uint64_t taken;     /* `arrived` when the last group began */
-    uint64_t served;    /* the requests of that group */
-    int64_t began;      /* that group */
-    int64_t last_fsync; /* the duration of the group before */
-    uint64_t goal;      /* the next group waits until `arrived` has this value, */
-    int64_t until;      /* or until this time */
-    unsigned skips;     /* so many groups do not wait */
-    unsigned penalty;   /* the skips that the next wait in vain causes; a successful wait halves it */
+    uint64_t taken;     /* The value of `arrived` when the last group began. */
+    uint64_t served;    /* The number of requests in the last group. */
+    int64_t began;      /* The time at which the last group began. */
+    int64_t last_fsync; /* The duration of the previous group. */
+    uint64_t goal;      /* The next group waits until `arrived` reaches this value. */
+    int64_t until;      /* The next group waits until this time at the latest. */
+    unsigned skips;     /* The number of upcoming groups that do not wait. */
+    /* The value of `skips` after the next unsuccessful wait. A successful wait halves it. */
+    unsigned penalty;
 };
 
 /* Records that a group begins. */
@@ -32,7 +35,7 @@ void gather_begin(struct gather *, uint64_t arrived, int64_t now);
 void gather_end(struct gather *, uint64_t arrived, uint64_t early, int64_t now);
 /* Returns true if the next group should wait for `goal` or `until`. */
 bool gather_waits(const struct gather *, uint64_t arrived, int64_t now);
-/* Records the end of such a wait. */
+/* Records the end of a wait that gather_waits has advised. */
 void gather_waited(struct gather *, bool reached_goal);
 
 #endif

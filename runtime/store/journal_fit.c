@@ -1,4 +1,5 @@
-/* Indexes the journal by path, collects a verdict for each directory, and skips what those name. */
+/* Indexes the journal by path, collects a verdict for each directory, and skips the journal entries that the
+ * verdicts exclude. */
 #include "store/journal_fit_private.h"
 
 #include "store/files.h"
@@ -41,7 +42,9 @@ bool fit_full_path(struct fit *f, slice dir, const char *name, char out[DISK_PAT
                                             : join(dir, name, own) && files_path(out, f->q->dir, own);
 }
 
-/* The replay may repair a file that has an unreadable sector, so only other errors end the start. */
+/* Returns `rc`, and records it if memory or descriptors ran out, which ends the start. EACCES puts the
+ * directory on hold. Other errors are tolerated, because the replay may repair a file that has an unreadable
+ * sector. */
 static int note_result(struct fit *f, slice dir, int rc)
 {
     rc = rc == -ENOTDIR ? -ENOENT : rc;
@@ -169,7 +172,8 @@ static bool keeps_times(struct fit *f)
            disk_stat(f->q->disk, path, &there) == 0 && there.mtime_ns <= last_group;
 }
 
-/* Takes the first verdict that needs no time. With `trusts_times` it takes the first of all. */
+/* Runs the checks on `dir` and keeps the first verdict. A verdict that rests on file times sets `*has_doubt`,
+ * and is kept only with `trusts_times`. */
 static void judge(struct fit *f, struct fit_path *dir, bool trusts_times, bool *has_doubt)
 {
     static bool (*const judges[])(struct fit *, const struct fit_path *, struct verdict *) = {
@@ -186,8 +190,9 @@ static void judge(struct fit *f, struct fit_path *dir, bool trusts_times, bool *
     }
 }
 
-/* A copy that has not kept the times has given later times to what it wrote later. That says nothing about a
- * crashed store, so those times count only if other files prove that the copy was made while it ran. */
+/* Checks every directory. If the store was copied without preserving file times, the times only show the
+ * order of copying, which says nothing about a crashed store. So such times count only if other files prove
+ * that the copy was made while the server ran. */
 static void judge_all(struct fit *f)
 {
     bool trusts_times = keeps_times(f), has_doubt = false, has_proof = false;

@@ -9,7 +9,9 @@
  * docs/internals/storage.md. They need no encryption key. Only a journal of release 0.4.0 or earlier, which
  * has no bases (journal_basis.h), is also judged by the times of files.
  *
- * The storage calls this before anything else uses the journal. It changes no file. */
+ * The storage calls this before anything else uses the journal. It changes no file.
+ *
+ * Tests: test_copy_sim, test_copied_stores */
 #ifndef STORE_JOURNAL_FIT_H
 #define STORE_JOURNAL_FIT_H
 
@@ -27,7 +29,7 @@ enum misfit_kind {
 
 struct misfit {
     enum misfit_kind kind;
-    slice dir; /* as the journal names it; empty for MISFIT_STALE */
+    slice dir; /* The directory as the journal names it. It is empty for MISFIT_STALE. */
 };
 
 /* The paths point into the journal, and are valid until journal_replayed. The caller frees `items`. */
@@ -38,12 +40,13 @@ struct misfits {
 
 struct fit_question {
     struct disk *disk;
-    const char *dir;     /* of the journal */
+    const char *dir;     /* The journal's directory. */
     const char *witness; /* NULL, or a file below `dir` that is older than the journal's groups */
     int64_t ended;       /* the latest time at which the journal can have been written, in ns */
     struct journal *journal;
-    struct storage
-        *storage; /* holds a directory that may not be read (storage_hold.h), which gets no verdict */
+    /* The storage puts a directory that may not be read on hold (storage_hold.h). That directory gets no
+     * verdict. */
+    struct storage *storage;
 };
 
 /* Finds the misfits. For the entries that must be skipped, it clears counts[i] of journal_edits, and drops

@@ -1,4 +1,4 @@
-/* Judges the blocks of streams and the logs of Raft groups.
+/* Checks the blocks of streams and the logs of Raft groups against the journal (journal_fit.h).
  *
  * Not all writes pass through the journal. A large write fsyncs its block, a compaction replaces one, and a
  * Raft group saves a snapshot. The journal's later removals rely on these writes, and a crash keeps them. */
@@ -16,19 +16,20 @@
 enum {
     BLOCK_EXISTS = 1,
     BLOCK_UNREADABLE = 2,
-    BLOCK_CREATED = 4, /* by an edit that counts */
-    BLOCK_REMOVED = 8, /* likewise */
+    BLOCK_CREATED = 4, /* An edit that the replay applies creates the block. */
+    BLOCK_REMOVED = 8, /* An edit that the replay applies removes the block. */
     BLOCK_CLAIMED = 16,
-    BLOCK_HAS_GAP = 32, /* before a claim */
+    BLOCK_HAS_GAP = 32, /* A claim begins beyond the end of the file. */
 };
 
 struct stream_survey {
     struct fit *fit;
     slice dir;
     struct seqmap blocks;
-    struct block_list present; /* as blocks.db has them now */
+    struct block_list present; /* The blocks that blocks.db lists now. */
     bool knows_present;
-    struct block_list replayed;  /* as it has them after a replay; empty if that list would not count */
+    /* The blocks that blocks.db lists after a replay. It is empty if that list would not be trusted. */
+    struct block_list replayed;
     uint64_t first_claimed_file; /* the lowest block that exists and has claims */
 };
 
@@ -74,7 +75,8 @@ static struct seqmap_entry *block_of(struct stream_survey *s, uint32_t number)
     return b;
 }
 
-/* A power cut may bring a removed block back without its last bytes, so a gap in that proves nothing. */
+/* Updates the block's size and flags for one claim. A removed block is skipped: a power cut may bring it back
+ * without its last bytes, so a gap there proves nothing. */
 static int follow_claim(void *ctx, const struct journal_entry *e)
 {
     struct stream_survey *s = ctx;
@@ -129,7 +131,8 @@ static void read_lists(struct stream_survey *s)
     buf_free(&file);
 }
 
-/* A full block has exactly its listed size, except while a job replaces it and the list says 1. */
+/* Returns true if the block has the size that the list requires. A sealed block must have exactly its listed
+ * size, except while a job replaces it and the list says 1. */
 static bool satisfies(const struct seqmap_entry *b, const struct listed_block *e)
 {
     if (e == NULL || has_any(b, BLOCK_UNREADABLE | BLOCK_REMOVED))
@@ -138,9 +141,10 @@ static bool satisfies(const struct seqmap_entry *b, const struct listed_block *e
            (e->sealed && e->size > 1 ? replayed_size(b) == e->size : replayed_size(b) >= e->size);
 }
 
-/* A block that lacks writes is old if the present blocks.db does not know them either. Otherwise it may be
- * damaged: the store then reports the loss, and its later blocks need the journal. Such a block counts as old
- * only if it is a recent one, and a block that the journal removes is still there too. */
+/* Returns true if a block that lacks writes is an old version and not a damaged one. It is old if the present
+ * blocks.db does not know those writes either. Otherwise it may be damaged: the store then reports the loss,
+ * and its later blocks need the journal. Such a block counts as old only if the journal creates or writes it,
+ * and a block that the journal removes still exists too. */
 static bool is_old(const struct stream_survey *s, const struct seqmap_entry *b, bool has_doomed_block)
 {
     bool list_agrees = s->knows_present && satisfies(b, block_list_find(&s->present, (uint32_t)b->key));
@@ -195,8 +199,8 @@ static int note_claimed_file(void *ctx, const struct journal_entry *e)
     return s->fit->rc;
 }
 
-/* The missing block may have replaced the messages of earlier blocks, which only the journal still has. Their
- * replay overwrites nothing, and a key then has an earlier value instead of none. */
+/* The missing block may have replaced the messages of earlier blocks, which only the journal still has.
+ * Replaying those blocks overwrites nothing, and a KV key then has an earlier value instead of none. */
 void fit_restore_missing_blocks(struct fit *f, const struct fit_path *dir, struct verdict *v)
 {
     struct stream_survey s = {.fit = f, .dir = dir->item.key};

@@ -1,4 +1,4 @@
-/* Judges the small files that have checksums: meta.inf, o.log and blocks.db.
+/* Checks the journal against the small files that have checksums: meta.inf, o.log and blocks.db.
  *
  * A power cut leaves such a file as the first edit has found it, as one of the edits has written it, or torn.
  * A file that is intact and none of these versions is from another time than the journal. */
@@ -8,9 +8,10 @@
 
 /* ---- versions ---- */
 
-/* What a file's history says of one version. */
+/* How often one version of a file occurs in the journal's history of that file. */
 struct sightings {
-    unsigned count;   /* of the edits that have written it, and 1 if it preceded them */
+    /* The number of edits that wrote this version, plus 1 if the file had it before them. */
+    unsigned count;
     bool is_complete; /* The history names every version that a crash can have left. */
 };
 
@@ -27,7 +28,7 @@ static struct sightings look_for(const struct fit *f, struct history h, uint64_t
         s.count += is_basis ? s.count == 0 && e->offset == version
                             : journal_replaces(e) && version_of(e->bytes) == version;
     }
-    s.count += is_unread; /* That version may be any. */
+    s.count += is_unread; /* A basis that could not be read may be any version. */
     return s;
 }
 
@@ -66,7 +67,8 @@ static bool is_intact_meta(struct fit *f, slice dir, slice content)
     return is_intact;
 }
 
-/* Another meta.inf may be that of another stream with the same name, so no entry applies to its directory. */
+/* A meta.inf that the journal does not know may belong to another stream with the same name, so all entries
+ * for its directory are skipped. */
 bool fit_judge_meta(struct fit *f, const struct fit_path *dir, struct verdict *v)
 {
     struct byte_buf file = {0};
@@ -83,11 +85,12 @@ bool fit_judge_meta(struct fit *f, const struct fit_path *dir, struct verdict *v
     return is_misfit;
 }
 
-/* ---- logs: rows of a u32 length, a body and a checksum ---- */
+/* ---- logs: records of a u32 length, a body and a checksum ---- */
 
 struct log_file {
     const char *name;
-    const struct hash_key *key; /* of blocks.db; NULL for o.log, whose checksums form a chain */
+    /* The checksum key of blocks.db. It is NULL for o.log, whose checksums form a chain. */
+    const struct hash_key *key;
     struct history history;
     struct byte_buf bytes;
     size_t intact; /* the length of its intact records */
@@ -159,8 +162,8 @@ static uint64_t progress_of(slice log)
     return progress;
 }
 
-/* Without a basis, a checkpoint that is ahead of the journal's last one is later. Only a reset takes a
- * consumer back, and that leaves no progress. */
+/* Returns true if the journal has no basis for the file, and the file's checkpoint is ahead of the journal's
+ * last one. Only a reset moves a consumer back, and that leaves a progress of 0. */
 static bool has_later_checkpoint(const struct fit *f, const struct log_file *l)
 {
     if (l->history.replacement == NO_EDIT)
@@ -181,8 +184,9 @@ bool fit_judge_consumer_log(struct fit *f, const struct fit_path *dir, struct ve
     return is_misfit;
 }
 
-/* Only the journal writes blocks.db, so a frame after the journal's last one is later. Two versions can begin
- * alike, and the earlier one may then be the longer. */
+/* Returns true if blocks.db has frames after the journal's last one. Only the journal writes that file, so it
+ * is then later than the journal. The version must be unique: two versions can begin alike, and the earlier
+ * one may be the longer. */
 static bool continues_journal(const struct fit *f, const struct log_file *l)
 {
     const struct journal_entry *e = &f->edits[l->history.last];

@@ -20,8 +20,8 @@
 /* The edits that a verdict skips. Each value includes those before it. */
 enum skipped_edits {
     SKIPS_NO_EDIT,
-    SKIPS_REMOVALS, /* of blocks and their keys */
-    SKIPS_MESSAGES, /* all edits of a stream but those of its configuration and its consumers */
+    SKIPS_REMOVALS, /* Skips the removals of blocks and of their keys. */
+    SKIPS_MESSAGES, /* Skips all edits of a stream except those of its configuration and its consumers. */
     SKIPS_TREE,
 };
 
@@ -31,17 +31,18 @@ struct verdict {
     uint64_t claims_below; /* The claims of this block and of later ones are skipped. */
     uint64_t
         creates_below; /* Lower blocks that the journal creates are exempt from `edits`, with their keys. */
-    bool is_by_time;   /* Only the time of a file proves it. */
+    bool is_by_time;   /* Only a file's modification time supports the verdict. */
 };
 
 /* A path that the journal names, or a directory of such paths. */
 struct fit_path {
-    struct table_item item; /* first; its key points into the journal */
-    size_t first, last;     /* of its edits and bases, which `next` links; or NO_EDIT */
-    size_t boundary;        /* its last MKDIR or FORGET, or NO_EDIT */
+    struct table_item item; /* The first member. Its key points into the journal. */
+    /* The indexes of the path's first and last edit or basis, or NO_EDIT. fit.next links them. */
+    size_t first, last;
+    size_t boundary; /* The index of the path's last MKDIR or FORGET, or NO_EDIT. */
     bool has_claims;
-    bool has_block_removal; /* An edit that counts removes a block of this directory... */
-    bool has_doomed_block;  /* ...and that block exists. */
+    bool has_block_removal; /* The replay would remove a block of this directory. */
+    bool has_doomed_block;  /* A block that the replay would remove still exists. */
     struct verdict verdict;
 };
 
@@ -55,18 +56,18 @@ struct fit {
     int rc;
 };
 
-/* The edits and bases of one file since the journal has last lost track of it. */
+/* The edits and bases of one file since the last MKDIR or FORGET at or above its path. */
 struct history {
-    size_t first;       /* or NO_EDIT */
-    size_t replacement; /* the replacement that counts, or NO_EDIT */
-    size_t last;        /* the last edit that counts, or NO_EDIT */
+    size_t first;       /* The index of the first entry, or NO_EDIT. */
+    size_t replacement; /* The last replacement of the file that the replay applies, or NO_EDIT. */
+    size_t last;        /* The last edit that the replay applies, or NO_EDIT. */
     bool is_from_birth; /* The journal has the creation of the directory, and so every version of the file. */
 };
 
 /* ---- journal_fit.c ---- */
 /* Returns the history of dir/name. */
 struct history fit_history(const struct fit *, slice dir, const char *name);
-/* Writes the path of dir/name for the disk. */
+/* Writes the full path of dir/name to `out`. Returns false if it is too long. */
 bool fit_full_path(struct fit *, slice dir, const char *name, char out[DISK_PATH_MAX]);
 /* These return 0, -ENOENT, or another error if the file is damaged or the call has failed. */
 int fit_read(struct fit *, slice dir, const char *name, struct byte_buf *out);
@@ -81,7 +82,7 @@ bool fit_judge_block_list(struct fit *, const struct fit_path *dir, struct verdi
 /* ---- journal_fit_blocks.c ---- */
 bool fit_judge_blocks(struct fit *, const struct fit_path *dir, struct verdict *);
 bool fit_judge_group(struct fit *, const struct fit_path *dir, struct verdict *);
-/* Narrows a verdict on blocks.db if a block is missing that the file lists. */
+/* Narrows a verdict on blocks.db if that file lists a block that is missing. */
 void fit_restore_missing_blocks(struct fit *, const struct fit_path *dir, struct verdict *);
 
 #endif

@@ -3,11 +3,12 @@
 #include "base/turn_work.h"
 
 enum {
-    FILTER_COST = 4,    /* of starting with a filter, in looks at a subject */
-    MESSAGE_COST = 4,   /* of reading a message */
-    SEARCH_COST = 1000, /* of searching for one subject */
-    FEW_FILTERS = 16,   /* more of them may be cheaper to test than to walk */
-    FEW_MISSING = 16,   /* subjects that are searched for one by one */
+    FILTER_COST = 4,    /* The cost of starting a filter. Visiting one subject costs 1. */
+    MESSAGE_COST = 4,   /* The cost of reading a message. */
+    SEARCH_COST = 1000, /* The cost of searching for one subject. */
+    /* With more filters, testing every subject may be cheaper than one walk per filter. */
+    FEW_FILTERS = 16,
+    FEW_MISSING = 16, /* Up to this many missing subjects are searched for one by one. */
 };
 
 static void spend(size_t *budget, size_t cost)
@@ -48,8 +49,10 @@ enum store_rc store_list_subjects(struct store *s, slice filter, struct subject_
 struct visit {
     struct store *store;
     struct store_lasts *lasts;
-    const struct store_filter *test; /* NULL: the walk has matched the subject */
-    uint64_t bound;                  /* the walk has paused at a subject whose last is only known as this */
+    /* The filter to test each subject against, or NULL if the walk does the matching. */
+    const struct store_filter *test;
+    /* If not 0, the walk has paused at a subject for whose last sequence only this upper bound is known. */
+    uint64_t bound;
     bool no_memory;
 };
 
@@ -83,14 +86,14 @@ static bool note_last(void *ctx, slice subject, struct subject_entry *e)
     return !v->no_memory;
 }
 
-/* Many filters that each look at many subjects cost more than one walk that tests every subject. */
+/* Returns true if one walk that tests every subject is cheaper than a walk for each filter. */
 static bool tests_all(struct store *s, struct store_filter f)
 {
     return f.count > FEW_FILTERS && f.index != NULL &&
            store_list_cost(s, f) > 2 * store_list_cost(s, STORE_ALL) + f.count;
 }
 
-#define TESTING_ALL (SIZE_MAX - 1) /* as filter_at */
+#define TESTING_ALL (SIZE_MAX - 1) /* This and WALKED are special values of store_lasts.filter_at. */
 #define WALKED      SIZE_MAX
 
 static enum store_rc walk_index(struct store *s, struct store_filter f, struct store_lasts *l, size_t *budget)
@@ -121,7 +124,7 @@ static enum store_rc walk_index(struct store *s, struct store_filter f, struct s
     return STORE_OK;
 }
 
-/* ---- those that must be searched for ---- */
+/* ---- the last messages that must be searched for ---- */
 
 static bool take_first(void *ctx, slice subject, struct subject_entry *e)
 {
@@ -130,7 +133,8 @@ static bool take_first(void *ctx, slice subject, struct subject_entry *e)
     return false;
 }
 
-/* Reads the match before the sequences that were searched. Returns STORE_EOF if none can be in the list. */
+/* Reads the last match below the `searched` sequences that end at `through`. Returns STORE_EOF if no such
+ * match can belong to the listing. */
 static enum store_rc read_below(struct store *s, struct store_filter f, const struct store_lasts *l,
                                 uint64_t searched, struct store_msg *m)
 {
@@ -149,7 +153,8 @@ static enum store_rc take_found(struct store_lasts *l, const struct store_msg *m
     return STORE_OK;
 }
 
-/* Looks at the next message for all missing subjects. Returns STORE_EOF when none of them can be found. */
+/* Reads the next older message, and adds it if its subject is missing. Returns STORE_EOF when no missing
+ * subject can be found any more. */
 static enum store_rc search_all(struct store *s, struct store_lasts *l)
 {
     struct store_msg m;
@@ -160,7 +165,7 @@ static enum store_rc search_all(struct store *s, struct store_lasts *l)
     return subject_index_find(l->missing, m.subject) != NULL ? take_found(l, &m) : STORE_OK;
 }
 
-/* Searches for the first missing subject, which lets the store skip what does not hold it. */
+/* Searches for the first missing subject alone, which lets the store skip the blocks without it. */
 static enum store_rc search_one(struct store *s, struct store_lasts *l)
 {
     struct store_msg m;

@@ -1,4 +1,5 @@
-/* notes.h: a log beside a file store's messages, for what its owner derives from them.
+/* notes.h: a side log of a file store, in which the owner keeps records (notes) that it derives from the
+ * messages.
  *
  * The store does not interpret notes. It writes them in its next commit, before that commit's records and
  * with the same fsync. So a crash can keep a note without the message that followed it, but never the
@@ -11,7 +12,9 @@
  * The owner shortens the log by starting a new file with a checkpoint. The log has at most two files.
  * docs/internals/file-formats.md has the bytes.
  *
- * Only for file stores, on the owner's thread. Call store_notes_read before the other functions. */
+ * Only for file stores, on the owner's thread. Call store_notes_read before the other functions.
+ *
+ * Tests: test_store_notes */
 #ifndef STORE_NOTES_H
 #define STORE_NOTES_H
 
@@ -28,8 +31,8 @@ enum notes_state {
 
 struct notes_status {
     enum notes_state state;
-    uint64_t bytes;          /* of the newest file, with the notes that wait for a commit */
-    uint64_t previous_bytes; /* of the file before it, or 0 */
+    uint64_t bytes;          /* The size of the newest file, including the notes that wait for a commit. */
+    uint64_t previous_bytes; /* The size of the previous file, or 0. */
     bool lags;               /* the files may lack deferrable notes of durable messages */
 };
 struct notes_status store_notes_status(struct store *);
@@ -44,9 +47,10 @@ enum store_rc store_notes_read(struct store *, store_notes_fn fn, void *ctx);
 bool store_notes_start(struct store *, slice checkpoint, bool continues);
 /* Copies a note into an open log. Returns false and changes nothing on allocation failure. */
 bool store_note(struct store *, slice note);
-/* The same for a deferrable note of the message `seq`, which is stored or is the next one. */
+/* Works like store_note for a deferrable note of the message `seq`, which is stored or is the next one. */
 bool store_note_deferrable(struct store *, slice note, uint64_t seq);
-/* Takes back the notes since notes_status.bytes was `bytes`. If a commit has them, the log becomes stale. */
+/* Discards the notes that were added since notes_status.bytes was `bytes`. If a commit has taken them, the
+ * log becomes stale. */
 void store_notes_retract(struct store *, uint64_t bytes);
 /* Counts the waiting notes as a change of the store, so that a commit writes them even without a record. */
 void store_notes_flush(struct store *);

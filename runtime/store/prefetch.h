@@ -1,4 +1,4 @@
-/* prefetch.h: tells a store which subjects it is about to be asked for.
+/* prefetch.h: announces to a store which subjects are about to be looked up.
  *
  * In a large key-value bucket a get or a put spends a sixth of its time on two cache misses in the subject
  * index. The hint lets the processor wait for the misses of several requests at once. Owner: the store's

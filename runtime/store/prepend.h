@@ -6,13 +6,14 @@
 
 #include "store/store.h"
 
-/* Two messages of one call should not be further apart, because each sequence between them costs a bit. */
+/* Two messages of one store_prepend call should be at most this many sequences apart, because each sequence
+ * between them costs a bit. */
 #define STORE_PREPEND_GAP 65536u
 
-/* Gives the following blocks high numbers, so that store_prepend finds free ones below them. */
+/* Gives future blocks high numbers, so that store_prepend finds free numbers below them. */
 void store_reserve_front(struct store *);
-/* Stores ascending messages of a few MiB that lie below the first sequence. It blocks until they are durable.
- */
+/* Stores a few MiB of messages, in ascending order, whose sequences lie below the store's first. It blocks
+ * until they are durable. */
 enum store_rc store_prepend(struct store *, const struct store_msg *, size_t count);
 
 #endif

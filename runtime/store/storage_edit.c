@@ -149,8 +149,8 @@ int storage_make_dir(struct disk *d, const char *path, uint64_t parents)
     return rc == -EEXIST ? 0 : rc;
 }
 
-/* Gives a directory a name that no asset can have. The next such removal beside it, or the next start, tries
- * again to clear it. */
+/* Renames a directory that cannot be removed to a name that no stream or consumer can have. The next such
+ * removal in the same parent, or the next start, tries again to delete it. */
 static int hide_remains(struct disk *d, const char *path)
 {
     char hidden[DISK_PATH_MAX];
@@ -177,7 +177,7 @@ bool storage_is_emptied(struct disk *d, const char *dir)
  *
  * Some things cannot be removed: a file that NFS or FUSE keeps under another name while it is open, a
  * directory of another user, or a mount point. The remains are then hidden. A mount point cannot be renamed,
- * and stays empty. Anything else stays owed, and a sync removes it. */
+ * and stays empty. After any other failure the removal stays pending, and a later sync repeats it. */
 static int remove_directory(struct disk *d, const char *path)
 {
     char meta[DISK_PATH_MAX];
@@ -239,7 +239,8 @@ int storage_removal_error(struct storage *st, unsigned failures)
     return atomic_load(&st->removal_failures) != failures ? atomic_load(&st->removal_rc) : 0;
 }
 
-/* Makes the present segment depend on the path. `changed` says that an edit has just changed it. */
+/* Makes the current segment depend on the path, so that the path is synced before the segment is retired.
+ * `changed` says that an edit has just changed it. */
 static int list_path(struct storage *st, slice path, bool changed)
 {
     struct storage_file *f = storage_edited_file(st, path, true);
@@ -277,7 +278,8 @@ int storage_edits_list(struct storage *st, const struct storage_edits *l)
     return rc;
 }
 
-/* A store reloads after such an edit has failed, and may use the file again. */
+/* Returns true if the edit removes a single file. A store reloads after such an edit has failed, and may use
+ * the file again. */
 static bool removes_file(const struct journal_entry *e)
 {
     return e->kind == JOURNAL_REMOVE && e->offset == 0;
@@ -332,7 +334,8 @@ int storage_catch_up_names(const struct storage_file *f)
     return rc;
 }
 
-/* The new directory cancels the old one's edits in the journal, its removal among them. */
+/* A new directory cancels the journal's edits of an old one with the same path, including its removal. So
+ * those edits are made durable first. */
 int storage_edits_begin(struct storage *st, const struct storage_edits *l)
 {
     for (size_t i = 0; st->hold_count > 0 && i < l->count; i++) {
@@ -356,7 +359,7 @@ static void name_staged(const struct journal_entry *e, char staged[DISK_PATH_MAX
     snprintf(staged, DISK_PATH_MAX, "%s.tmp", path_of(e));
 }
 
-/* Does the part of an edit that needs space, and that changes no file which counts. */
+/* Does the part of an edit that needs disk space, and that leaves the files' valid contents unchanged. */
 static int stage(struct storage *st, const struct journal_entry *e)
 {
     char staged[DISK_PATH_MAX];
@@ -380,13 +383,15 @@ static void unstage(struct storage *st, const struct storage_edits *l)
     for (size_t i = l->count; i-- > 0;) {
         name_staged(&l->items[i], staged);
         if (journal_replaces(&l->items[i]))
-            (void)disk_unlink(st->opt.disk, staged); /* One that stays is overwritten by the next. */
+            /* A staged file that stays is overwritten by the next one. */
+            (void)disk_unlink(st->opt.disk, staged);
         else if (l->items[i].kind == JOURNAL_MKDIR)
             (void)disk_rmdir(st->opt.disk, path_of(&l->items[i]));
     }
 }
 
-/* Until a first file has changed, a failure leaves nothing owed. */
+/* Renames a staged file into place, or performs a removal. Until a first file has changed (`*begun`), a
+ * failure leaves no edit to be repeated. */
 static int put_in_place(struct storage *st, const struct journal_entry *e, bool *begun)
 {
     char staged[DISK_PATH_MAX];
@@ -401,7 +406,8 @@ static int put_in_place(struct storage *st, const struct journal_entry *e, bool 
     return rc;
 }
 
-/* Returns true if the edits replace metadata, and writes its directory. A job has that of one owner only. */
+/* Returns true if the edits replace a meta.sum, and writes that file's directory to `dir`. A job replaces the
+ * metadata of at most one stream or consumer. */
 static bool replaces_metadata(const struct storage_edits *l, char dir[DISK_PATH_MAX])
 {
     for (size_t i = 0; i < l->count; i++) {
@@ -432,7 +438,8 @@ int storage_edits_apply(struct storage *st, const struct storage_edits *l)
     for (size_t i = 0; goes_on && i < l->count; i++) {
         int placed = put_in_place(st, &l->items[i], &begun);
         rc = rc == 0 ? placed : rc;
-        /* The files after one that stays may hold its tombstones. */
+        /* A failed removal of a file ends the job, because the files that later edits remove may hold its
+         * tombstones. */
         goes_on = placed == 0 || (begun && !removes_file(&l->items[i]));
     }
     if (is_locked)
@@ -465,7 +472,8 @@ static bool only_removes(const struct storage_edits *l)
     return removes;
 }
 
-/* The job's records stand in for the removed files, so no later failure may make its store cut them off. */
+/* Syncs the job's writes, and then performs and syncs its removals one by one. The written records stand in
+ * for the removed files, so no later failure may make the store truncate them (`safe`). */
 static int remove_in_order(struct storage *st, struct storage_job *j)
 {
     int rc = 0;
@@ -486,8 +494,8 @@ static int remove_in_order(struct storage *st, struct storage_job *j)
     return rc;
 }
 
-/* The journal gets the removals afterwards, when there may be room. That must succeed if it has earlier edits
- * of those paths, which a start would repeat. */
+/* The removals are written to the journal afterwards, when there may be room. That must succeed if the
+ * journal has earlier edits of those paths, which a start would repeat. */
 int storage_edits_without_journal(struct storage *st, struct storage_job *j, int rc)
 {
     const struct storage_edits *l = &j->edits;
@@ -517,7 +525,7 @@ int storage_edits_without_journal(struct storage *st, struct storage_job *j, int
 
 /* ---- syncing ---- */
 
-/* Repeats an edit that has failed, or replaces a file whose fsync has. Under edit_lock. */
+/* Repeats an edit that has failed, or replaces a file whose fsync has failed. The caller holds edit_lock. */
 static int repair(struct storage_file *f)
 {
     struct disk *d = f->storage->opt.disk;
@@ -563,7 +571,8 @@ int storage_sync_edited(struct storage_file *f)
     bool is_done = repairs || f->edited.name_only;
     int rc = repairs ? repair(f) : 0;
     pthread_mutex_unlock(&st->edit_lock);
-    if (is_done) /* A block's own record syncs it, and must be the one to learn of a failure. */
+    /* A block is synced through its own storage_file, which must be the one that sees an fsync error. */
+    if (is_done)
         return rc;
     rc = storage_sync_path(st->opt.disk, f->path, &is_file);
     pthread_mutex_lock(&st->edit_lock);

@@ -11,9 +11,9 @@
  * durable. A job that fails has changed no file, unless a rename failed; it may still take effect if the
  * process crashes soon after.
  *
- * Two rules follow for everybody else. Call storage_await_edits before reading a directory whose owner may
- * have a job out. Call storage_settle_edits before moving, deleting or rewriting edited files in any other
- * way, because a start would otherwise repeat the edits over that.
+ * Two rules follow for all other code. Call storage_await_edits before reading a directory whose owner may
+ * have a job in flight. Call storage_settle_edits before moving, deleting or rewriting edited files in any
+ * other way, because a start would otherwise repeat the edits over that.
  *
  * A list of edits belongs to one thread. Errors are -errno. */
 #ifndef STORE_STORAGE_EDIT_H
@@ -22,13 +22,13 @@
 #include "store/journal.h"
 #include "store/storage.h"
 
-#define STORAGE_PARENTS_MAX 3 /* that a JOURNAL_MKDIR may create */
+#define STORAGE_PARENTS_MAX 3 /* The most parent directories that a JOURNAL_MKDIR may create. */
 
 /* Zeroed memory is an empty list. */
 struct storage_edits {
     struct journal_entry *items; /* each path is NUL-terminated, and shares its allocation with the bytes */
     size_t count;
-    int error; /* of the first edit that could not be added */
+    int error; /* The error of the first edit that could not be added, or 0. */
 };
 
 /* Adds an edit of dir/name, or of `dir` itself if `name` is NULL. Copies the arguments. A replacement
@@ -50,7 +50,7 @@ slice storage_parent(slice path);
 /* [owner of the port] Hands edits at or below `dir` to the storage, which reports a failure through
  * storage_options.warn. Empties the list. Returns only the errors of preparing the job. */
 int storage_edit_later(struct storage_port *, const char *dir, struct storage_edits *);
-/* The same for the replacement of one file. */
+/* Works like storage_edit_later for the replacement of one file. */
 int storage_put_later(struct storage_port *, const char *path, slice bytes);
 
 /* Returns how many streams the journal that a crash has left in `dir` is going to create, or 0 if it cannot
@@ -61,24 +61,25 @@ struct storage *storage_of(const struct storage_port *);
 /* [any] Reports that a message was erased, of which the journal may have a copy. After a later storage_tick,
  * and at most once a minute, the storage retires and unlinks all its segments. */
 void storage_note_erase(struct storage *);
-/* One thread calls it every second, with the monotonic time in ns. The segments also go when they are much
- * larger than the present load needs. */
+/* Runs the storage's periodic work. One thread calls it every second, with the monotonic time in ns. It also
+ * has the segments removed when they are much larger than the present load needs. */
 void storage_tick(struct storage *, int64_t now);
 /* [any thread] Waits until no job has edits left to apply in that tree or in a directory above it. */
 void storage_await_edits(struct storage *, const char *path);
-/* [any thread] Returns true if that call would wait. */
+/* [any thread] Returns true if storage_await_edits would wait. */
 bool storage_edits_pending(struct storage *, const char *path);
 /* [any thread] Returns true if a start could repeat edits at or below the path. */
 bool storage_has_edits(struct storage *, const char *path);
-/* [owner of the port] Makes those edits durable in their files, cancels them in the journal, and waits for
- * that. Costs nothing if there are none. */
+/* [owner of the port] Makes the edits at or below the path durable in their files, cancels them in the
+ * journal, and waits for that. Costs nothing if there are none. */
 int storage_settle_edits(struct storage_port *, const char *path);
 /* [any thread] Returns true if a start could repeat a removal of that path. */
 bool storage_has_removal(struct storage *, const char *path);
 /* [any thread] Returns how many removals of directories have failed. Read it before submitting one. */
 unsigned storage_removal_failures(struct storage *);
-/* [any thread] Returns 0 if none has failed since that count, or else the last error. A record for each path
- * could itself fail, so a caller may get the error of a concurrent removal. */
+/* [any thread] Returns 0 if no removal has failed since storage_removal_failures returned `failures`, or else
+ * the last error. Errors are not recorded per path, because that could itself fail, so a caller may get the
+ * error of a concurrent removal. */
 int storage_removal_error(struct storage *, unsigned failures);
 
 #endif

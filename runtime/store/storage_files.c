@@ -8,19 +8,21 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SEGMENT_FILES 16384 /* dirty files at which a segment is full, too */
+#define SEGMENT_FILES 16384 /* A segment is also full once it names this many dirty files. */
 
-#define SYNCS_A_STEP 64                   /* files of an old segment that are synced at once */
-#define SHED_APART   INT64_C(60000000000) /* ns between two retirements because of erases */
-#define SEGMENTS_MAX 16                   /* at which the groups wait for the oldest to retire */
+#define SYNCS_A_STEP 64 /* The files of an old segment that one step syncs. */
+/* The least time in ns between two retirements that erases cause. */
+#define SHED_APART INT64_C(60000000000)
+/* With this many segments, group commits wait for the oldest to retire. */
+#define SEGMENTS_MAX 16
 
 /* The journal may keep an eighth of a segment, and what the present load writes in a minute. */
 #define REVIEW_APART INT64_C(5000000000) /* ns */
 #define KEPT_REVIEWS 12
 #define KEPT_PART    8
 
-#define RIPE  4  /* an old segment is left alone until the next one has that part of its size */
-#define ROOMY 16 /* segments that a disk has room for where their space is written ahead */
+#define RIPE  4  /* An old segment is not retired until the next one has reached 1/RIPE of its full size. */
+#define ROOMY 16 /* Segment space is written ahead only if the disk has room for this many segments. */
 
 /* ---- files ---- */
 
@@ -190,7 +192,8 @@ int storage_file_truncate(struct storage_file *f, uint64_t size)
 
 #define ANY_BLOCK UINT32_MAX
 
-/* Under the lock. Where the one of the store and that block is linked, or the end. */
+/* Returns the link that points to the record of that store and block, or the list's final NULL link. The
+ * caller holds st->lock. */
 static struct suspect **find_suspect(struct storage *st, const char *dir, uint32_t block)
 {
     struct suspect **at = &st->suspects;
@@ -199,7 +202,7 @@ static struct suspect **find_suspect(struct storage *st, const char *dir, uint32
     return at;
 }
 
-/* What the file's last sync said, when it has failed; else 0. */
+/* Returns the error of the file's failed fsync, or 0 if none is recorded. */
 static int suspect_rc(struct storage *st, const struct storage_file *f)
 {
     pthread_mutex_lock(&st->lock);
@@ -209,7 +212,7 @@ static int suspect_rc(struct storage *st, const struct storage_file *f)
     return rc;
 }
 
-/* Takes the record over, and clears *spare. */
+/* Records a failed fsync in the preallocated *spare, takes ownership of it, and clears *spare. */
 static void note_suspect(struct storage *st, struct suspect **spare, int rc)
 {
     struct suspect *s = *spare;
@@ -284,7 +287,7 @@ static int sync_file(struct storage_file *f)
     if (rc < 0) {
         if (disk_stat(st->opt.disk, f->path, &there) != -ENOENT)
             return rc;
-        forget_suspect(st, f->dir, f->block); /* nobody needs its bytes any more */
+        forget_suspect(st, f->dir, f->block); /* The file was deleted, so its bytes no longer matter. */
     }
     rc = reserve_suspect(f) ? storage_catch_up_names(f) : -ENOMEM;
     if (rc < 0)
@@ -297,7 +300,8 @@ static int sync_file(struct storage_file *f)
     return rc;
 }
 
-/* The flag is cleared first, because the group commit may write to the file during the fsync. */
+/* Syncs the file if it is dirty, or with `always`. The flag is cleared first, because the group commit may
+ * write to the file during the fsync. */
 static int sync_if(struct storage_file *f, bool always)
 {
     int rc = 0;
@@ -320,7 +324,8 @@ int storage_catch_up(struct storage_file *f)
     return sync_if(f, false);
 }
 
-/* Until that is done a power cut may bring it back, and then it needs its bytes. */
+/* Fsyncs the directory of a removed file. Until that has succeeded, a power cut may bring the file back, and
+ * its bytes are then needed. */
 static bool sync_removal(const struct storage_file *f)
 {
     char folder[DISK_PATH_MAX];
@@ -339,7 +344,7 @@ static bool is_discarded(const struct storage_file *f)
            disk_stat(f->storage->opt.disk, f->path, &there) == -ENOENT;
 }
 
-/* One whose sync fails stays open, and is tried again when its segment is to be retired. */
+/* A file whose fsync fails stays open. The fsync is repeated when the file's segment is to be retired. */
 bool storage_close_released(struct storage *st)
 {
     pthread_mutex_lock(&st->lock);
@@ -369,7 +374,8 @@ static struct dirty_list *present_list(struct storage *st)
     return l;
 }
 
-/* Where space is scarce, the acks need it more. */
+/* Records in the journal that its last group is durable. That is skipped while disk space is scarce, because
+ * the acks need the space more. */
 static void confirm_last_group(struct storage *st)
 {
     if (!st->journal_broken && st->scarce_segment == 0 && fence_check(disk_fence(st->opt.disk)) == 0)
@@ -383,7 +389,7 @@ void storage_confirm_journal(struct storage *st)
         confirm_last_group(st);
 }
 
-/* A new segment, and the list of what it will hold. */
+/* Starts a new journal segment, with an empty list of dirty files. */
 static int begin_segment(struct storage *st)
 {
     struct dirty_list *l = calloc(1, sizeof *l), *last = present_list(st);
@@ -409,7 +415,8 @@ int storage_ready_segment(struct storage *st)
 {
     const struct dirty_list *l = present_list(st);
     bool good = l != NULL && !st->journal_broken && !journal_is_full(st->journal) && l->count < SEGMENT_FILES;
-    uint64_t most = st->scarce_segment; /* Acks must not fill the headroom with journal. */
+    /* Segments are small while space is scarce, so that journalled acks do not fill the headroom. */
+    uint64_t most = st->scarce_segment;
     return good && (most == 0 || journal_size(st->journal) < most) ? 0 : begin_segment(st);
 }
 
@@ -418,8 +425,8 @@ void storage_note_erase(struct storage *st)
     atomic_store(&st->erased, true);
 }
 
-/* Returns true if the journal's files are much larger than the present load needs. They have at most the
- * bytes that were written since the last shedding, and two segments. */
+/* Returns true if the journal's files are much larger than the present load needs. They hold at most the
+ * bytes that were written since all segments were last dropped, and at most two full segments. */
 static bool is_oversized(struct storage *st, int64_t now)
 {
     if (now < st->tick.review_after)
@@ -465,7 +472,8 @@ void storage_stop_growing(struct storage *st)
     atomic_store(&st->stopped_growing, true);
 }
 
-/* Not where space is scarce, and no more when it fails: nothing is built on what that leaves. */
+/* Nothing is written ahead while space is scarce. After a failure the feature is turned off, and the segment
+ * is no longer used. */
 bool storage_grow_ahead(struct storage *st)
 {
     uint64_t space, total;
@@ -502,8 +510,9 @@ int storage_list_file(struct storage *st, struct storage_file *f)
     return 0;
 }
 
-/* The oldest segment takes no more entries, and the next one is well begun: meanwhile the blocks of busy raft
- * logs have gone, without ever having been written to the disk. */
+/* Returns true if the oldest segment takes no more entries and should be retired now. Usually that waits
+ * until the next segment is partly full: by then busy Raft logs have removed their blocks, which never have
+ * to be written to the disk. */
 static bool is_ripe(const struct storage *st)
 {
     const struct dirty_list *next = st->dirty->next;
@@ -512,7 +521,7 @@ static bool is_ripe(const struct storage *st)
             next->count >= SEGMENT_FILES / RIPE || journal_size(st->journal) >= st->opt.journal_bytes / RIPE);
 }
 
-/* The files of one step. */
+/* The files that one step of a segment's retirement syncs. */
 struct sync_step {
     struct storage_file **files;
     size_t left;
@@ -532,7 +541,8 @@ static void sync_of_step(void *ctx, void *file)
         atomic_store(&((struct sync_step *)ctx)->rc, rc);
 }
 
-/* Syncs the next files of a list that takes no more. After a failure the same files come next again. */
+/* Syncs the next files of a segment that takes no more entries. After a failure the next call tries the same
+ * files again. */
 static int sync_some(struct storage *st, struct dirty_list *l)
 {
     size_t count = 0, unsynced = 0, most = st->opt.parallel ? SYNCS_A_STEP : SYNCS_A_STEP / 4;
@@ -555,7 +565,8 @@ static void drop_oldest_list(struct storage *st)
     free(l);
 }
 
-/* The list stays if its segment does, because the list is what knows that the journal has those edits. */
+/* Retires the oldest segment. If that fails its dirty list stays, because the list records which edits the
+ * journal still has. */
 static int retire_oldest(struct storage *st)
 {
     pthread_mutex_lock(&st->claim_lock);

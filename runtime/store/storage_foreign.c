@@ -17,11 +17,12 @@
 
 #define COMPARED_MAX (1u << 30) /* bytes */
 
-/* A file that was looked at. */
+/* A file that the survey has examined. */
 struct seen {
-    struct table_item item; /* first */
+    struct table_item item; /* The table key is `path`. */
     bool foreign;
-    size_t dir_len; /* of the directory that it speaks for, with which its path begins */
+    /* The length of the prefix of `path` that names the directory to skip if the file is foreign. */
+    size_t dir_len;
     char path[];
 };
 

@@ -48,8 +48,8 @@ int storage_hold_error(const struct storage *st, const char *path)
 
 /* ---- new holds ---- */
 
-/* Returns the directory of the stream or Raft group that has the path, or an empty slice. No server runs
- * without its meta group. */
+/* Returns the directory of the stream or Raft group that contains the path, or an empty slice. The meta group
+ * is excluded, because no server runs without it. */
 static slice owner_of(slice path)
 {
     slice owner = SLICE_EMPTY;
@@ -151,7 +151,8 @@ int storage_read_held_edits(struct storage *st, struct byte_buf *file)
     return rc;
 }
 
-/* Returns the index after the last edit that cancels all earlier ones in the hold from above. */
+/* Returns the index after the last edit of an ancestor directory that cancels all earlier edits in the hold,
+ * or 0. */
 static size_t first_edit_of(const struct storage_hold *h, const struct journal_entry *edits, size_t count)
 {
     for (; count > 0; count--) {
@@ -173,8 +174,9 @@ static void put_edit(struct byte_buf *b, const struct journal_entry *e)
     buf_slice(b, e->bytes);
 }
 
-/* The edits that later ones have cancelled stay, because the next start compares the files with their history
- * (journal_fit.h). So does the entry without a path that begins each group. */
+/* Encodes the edits of a held directory. Edits that later ones have cancelled are kept, because the next
+ * start compares the files with their history (journal_fit.h). The entry without a path that begins each
+ * group is kept too. */
 static void put_edits(const struct storage *st, const struct storage_hold *h, const bool *counts,
                       bool has_skipped, struct byte_buf *b)
 {
@@ -194,7 +196,7 @@ static void put_edits(const struct storage *st, const struct storage_hold *h, co
     }
 }
 
-/* A stream can be held after one of its deleted consumers. */
+/* Returns true if a later hold contains this one. A stream can be held after one of its deleted consumers. */
 static bool is_covered(const struct storage *st, size_t index)
 {
     for (size_t i = index + 1; i < st->hold_count; i++) {

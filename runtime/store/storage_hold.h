@@ -17,9 +17,12 @@
 #include "store/storage.h"
 
 struct storage_hold {
-    slice dir;       /* as the journal names it, which is relative to its own directory; a NUL follows */
-    int error;       /* -errno */
-    bool is_deleted; /* Only its removal is left to do. It can then also be a consumer's directory. */
+    /* The directory as the journal names it, relative to the journal's own directory. It is
+     * NUL-terminated. */
+    slice dir;
+    int error; /* -errno */
+    /* Only the directory's removal is left to replay. In this case it can also be a consumer's directory. */
+    bool is_deleted;
 };
 
 /* Returns the hold with that index, or NULL after the last. */

@@ -9,18 +9,18 @@
 #include <stdio.h>
 
 #define EVERYTHING INT64_MIN
-#define DEPTH_MAX  16 /* It ends a loop of symbolic links. */
+#define DEPTH_MAX  16 /* The limit ends a cycle of symbolic links. */
 
 struct survey {
     struct storage *storage;
-    struct byte_buf paths; /* to fsync, each followed by a NUL */
-    size_t count, next;    /* of the paths; the offset of the next one to fsync */
+    struct byte_buf paths; /* The paths to fsync, each followed by a NUL. */
+    size_t count, next;    /* The number of paths, and the offset of the next one to fsync. */
     atomic_int rc;
 };
 
 static void note_result(struct survey *s, int rc)
 {
-    /* A path that the server may not read, such as lost+found, is none that it relies on. */
+    /* The server does not rely on a path that it may not read, such as lost+found. */
     if (rc < 0 && rc != -ENOENT && rc != -ENOTDIR && rc != -EACCES && rc != -ELOOP)
         atomic_store(&s->rc, rc);
 }

@@ -4,7 +4,7 @@
 
 enum {
     THREADS_MAX = 32,
-    PER_THREAD = 2, /* calls that are worth another thread */
+    PER_THREAD = 2, /* One thread is used for every so many calls. */
 };
 
 struct spread {

@@ -1,17 +1,18 @@
-/* storage_private.h: the inside of the storage, shared by its files and by nobody else.
+/* storage_private.h: the internals of the storage, shared only by the files below.
  *
- *   storage.c         jobs: queued, worked off in groups, completed
- *   storage_files.c   the files they write, which of them are synced, and when the journal may forget
+ *   storage.c         jobs: their queues, group commits and completions
+ *   storage_files.c   the files that jobs write, their fsyncs, and the retirement of segments
  *   storage_edit.c    small files and names that change through the journal
  *   storage_replay.c  the edits that a crash has left in the journal
- *   storage_hold.c    those of them that a start could not repeat
- *   storage_foreign.c the directories that another server has changed since
- *   journal_fit.c     the directories whose files are of another time than the journal
+ *   storage_hold.c    the edits that a start could not repeat
+ *   storage_foreign.c the directories that another server has changed since a crash
+ *   journal_fit.c     the directories whose files are older or newer than the journal
  *   storage_space.c   the space that is kept for freeing a full disk
  *   storage_trash.c   the files of large deleted stores
  *   storage_parallel.c  many fsyncs at once
  *
- * What is not marked otherwise belongs to the thread of storage_run. */
+ * Unless its comment says otherwise, a field belongs to the thread of storage_run. "The lock" is
+ * storage.lock. */
 #ifndef STORE_STORAGE_PRIVATE_H
 #define STORE_STORAGE_PRIVATE_H
 
@@ -23,36 +24,44 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-/* What is known of a path that an edit has changed. Under edit_lock. */
+/* The state of a path that an edit has changed. edit_lock guards it. */
 struct edited {
-    struct table_item item; /* first; in storage.edited, under the lock */
-    atomic_bool removed;    /* the last edit removed it */
+    struct table_item item; /* The entry in storage.edited, under the lock. It must be the first member. */
+    atomic_bool removed;    /* The last edit removed the path. */
     bool name_only;         /* the last edit created or removed only its name, so it has no bytes to sync */
     bool suspect;           /* an fsync has failed, so a copy must replace the file */
-    bool owed;              /* the last edit is in the journal but failed here; a sync repeats it */
-    struct byte_buf bytes;  /* the content that is owed */
+    /* The last edit is in the journal, but could not be applied. The next sync repeats it. */
+    bool owed;
+    struct byte_buf bytes;  /* The content of the failed edit, while `owed`. */
     atomic_bool in_journal; /* the journal may hold edits at or below the path */
 };
 
 /* A file that lags behind the journal: an open block, or with `dir` NULL an edited file or directory. */
 struct storage_file {
-    struct edited edited; /* first */
+    struct edited edited; /* It must be the first member. */
     struct storage *storage;
-    struct disk_file *file; /* NULL, under `syncing`: released and safe, though lists still name it */
+    /* Becomes NULL, under `syncing`, once the file is released and durable. Dirty lists may still refer to
+     * this record. */
+    struct disk_file *file;
     char *path;
-    char *dir; /* of the store, as the journal names it */
+    char *dir; /* The store's directory, as the journal names it. */
     uint32_t block;
-    unsigned owners; /* under the lock: who has opened or holds it */
-    unsigned refs;   /* under the lock: one for the owners or `released`, one for each dirty list it is in */
-    bool removed;    /* under the lock: storage_file_removed */
-    pthread_mutex_t syncing;         /* one at a time: the system tells of a failure once */
-    struct suspect *spare;           /* under `syncing`: the record for a failure of the next fsync */
-    atomic_bool unsynced;            /* bytes that only the journal holds for sure */
-    atomic_bool vote_unsynced;       /* storage_file_add_vote */
-    uint64_t listed;                 /* storage_run's: generation of the dirty list that it joined last */
-    bool in_group;                   /* from here on of the thread that has the store's job */
-    int rc;                          /* of the group's sync */
-    struct storage_file *next_dirty; /* in the group at work */
+    unsigned owners; /* The number of users that have opened or hold the file. Under the lock. */
+    /* One reference for all owners or for storage.released, and one for each dirty list. Under the lock. */
+    unsigned refs;
+    bool removed; /* Set by storage_file_removed. Under the lock. */
+    /* Serializes the file's fsyncs, because the kernel reports a failure only once. */
+    pthread_mutex_t syncing;
+    struct suspect *spare;     /* under `syncing`: the record for a failure of the next fsync */
+    atomic_bool unsynced;      /* The file has bytes that are durable only in the journal. */
+    atomic_bool vote_unsynced; /* tav.idx needs an fsync too. See storage_file_add_vote. */
+    /* The generation of the dirty list that the file joined last. It belongs to the thread of storage_run. */
+    uint64_t listed;
+    /* The file is part of the running group. This field and the next two belong to the thread that runs the
+     * store's job. */
+    bool in_group;
+    int rc;                          /* The result of the file's fsync in that group. */
+    struct storage_file *next_dirty; /* The link in the running group's list of files. */
     struct storage_file *next_released;
 };
 
@@ -62,7 +71,8 @@ struct dirty_list {
     struct storage_file **files;
     size_t count;
     size_t cap;
-    size_t synced; /* files[0..synced) are done; the bulk thread's while the list is storage.retiring */
+    /* files[0..synced) are durable. The bulk thread owns this field while the list is storage.retiring. */
+    size_t synced;
     struct dirty_list *next;
 };
 
@@ -75,8 +85,8 @@ struct job_queue {
 struct suspect {
     struct suspect *next;
     uint32_t block;
-    int rc;     /* of that sync */
-    char dir[]; /* as the journal names it */
+    int rc;     /* The error of the failed fsync. */
+    char dir[]; /* The store's directory, as the journal names it. */
 };
 
 struct storage_port {
@@ -85,58 +95,65 @@ struct storage_port {
     void *ctx;
     struct job_queue done;    /* under the storage's lock */
     pthread_cond_t completed; /* each port has its own, so that a completion wakes no other port's owner */
-    bool plugged, owes_wake;  /* the owner's: see storage_plug */
+    bool plugged, owes_wake;  /* These belong to the port's owner. See storage_plug. */
 };
 
 struct storage {
     struct storage_options opt;
     char *dir;
     enum storage_origin origin; /* constant after storage_open */
-    struct storage_hold *holds; /* likewise; each owns the text of its `dir` */
+    struct storage_hold *holds; /* Constant after storage_open. Each hold owns the text of its `dir`. */
     size_t hold_count;
     pthread_mutex_t lock;
-    struct job_queue waiting;      /* under the lock */
-    struct job_queue bulk;         /* under the lock: for storage_run_bulk */
-    struct job_queue held;         /* under the lock: the bulk thread moves them to `waiting` */
-    _Atomic uint64_t groups;       /* changed under the lock: how often `waiting` was taken */
-    uint64_t bulk_submitted;       /* under the lock: the jobs that have entered `bulk` */
-    _Atomic uint64_t bulk_done;    /* those of them that are completed */
-    struct trash *trash;           /* under the lock */
+    struct job_queue waiting; /* The jobs for the next group. Under the lock. */
+    struct job_queue bulk;    /* The jobs for storage_run_bulk. Under the lock. */
+    /* Jobs that wait for the bulk thread, which moves them to `waiting`. Under the lock. */
+    struct job_queue held;
+    /* The number of groups taken from `waiting` so far. It is changed under the lock. */
+    _Atomic uint64_t groups;
+    uint64_t bulk_submitted;    /* under the lock: the jobs that have entered `bulk` */
+    _Atomic uint64_t bulk_done; /* The number of completed bulk jobs. */
+    /* The deleted stores whose blocks are still to be unlinked. Under the lock. */
+    struct trash *trash;
     struct storage_job *unapplied; /* under the lock: the newest job whose edits are not applied yet */
     struct table edited;           /* under the lock: storage_files by path */
     pthread_mutex_t edit_lock;     /* held while edits change files; taken before the lock */
-    pthread_cond_t changed;        /* with the lock: edits were applied, or `retiring` has ended */
+    /* Signals, with the lock, that edits were applied or that `retiring` has ended. */
+    pthread_cond_t changed;
     struct dirty_list *retiring;   /* under the lock: the list whose files the bulk thread syncs, or NULL */
     atomic_bool may_repeat;        /* see journal_may_repeat */
-    struct suspect *suspects;      /* under the lock */
-    struct storage_file *released; /* under the lock: files that dirty lists alone keep open */
+    struct suspect *suspects;      /* The files whose fsync has failed. Under the lock. */
+    struct storage_file *released; /* under the lock: the files that only dirty lists still keep open */
     pthread_mutex_t claim_lock;    /* for the journal's claims */
     int64_t fence_paid_until;      /* monotonic ns; see check_fence */
     struct journal *journal;
-    struct dirty_list *dirty; /* oldest first; the last is the present segment's */
-    bool journal_broken;      /* a write to it failed: the next group begins a new segment */
+    /* One list for each segment, oldest first. The last belongs to the current segment. */
+    struct dirty_list *dirty;
+    bool journal_broken; /* A write to the journal has failed, so the next group begins a new segment. */
     struct gather gather;
     _Atomic uint64_t requests, early_requests; /* see storage_count_requests */
     uint64_t
         awaited_requests; /* under the lock: 0, or the value of `requests` for which the next group waits */
-    pthread_cond_t gathered; /* with the lock: `awaited_requests` has become 0 */
+    pthread_cond_t gathered; /* Signals, with the lock, that `awaited_requests` has become 0. */
     atomic_uint failed_jobs;
     atomic_uint removal_failures; /* see storage_removal_error */
-    atomic_int removal_rc;        /* of the last one */
+    atomic_int removal_rc;        /* The error of the last failed removal. */
     atomic_bool stopped_growing;  /* see storage_stop_growing */
     atomic_bool erased, shed_due; /* see storage_note_erase */
     _Atomic uint64_t journaled;   /* the bytes of all groups so far */
     struct {
         int64_t shed_after, review_after;
-        uint64_t at_review, at_shed; /* values of `journaled` */
-    } tick;                          /* belongs to storage_tick's thread */
+        /* The values of `journaled` at the last size review and when all segments were last dropped. */
+        uint64_t at_review, at_shed;
+    } tick; /* belongs to storage_tick's thread */
     /* The seconds since the last group of the journal, up to QUIET_DONE; see storage_confirm_journal. */
     atomic_uint quiet;
     uint64_t shed_through; /* the segments up to this generation are unlinked as soon as possible */
 
     _Atomic uint64_t scarce_segment; /* while space is scarce: the size at which a segment is full; else 0 */
     atomic_bool adjusts_reserve;     /* a thread is taking or releasing the reserve */
-    bool has_reserve;                /* that thread's */
+    /* The reserve file exists. It belongs to the thread that has set `adjusts_reserve`. */
+    bool has_reserve;
 };
 
 enum { STORAGE_LINE_MAX = 1536 };
@@ -145,12 +162,14 @@ __attribute__((format(printf, 2, 3))) void storage_warn(const struct storage *st
 void storage_drop_reserve(struct storage *st);
 /* Sets *ended to the latest time at which the leftover journal can have been written. */
 int storage_find_end(struct storage *st, int64_t *ended);
-/* Clears counts[i] for the edits in directories that another server has changed, and logs those. */
+/* Clears counts[i] for the edits in directories that another server has changed, and logs those
+ * directories. */
 int storage_skip_foreign(struct storage *st, const struct journal_entry *edits, size_t count, bool *counts);
 /* The inverse of storage_relative, for a path that is not empty. Returns false if the result is too long. */
 bool storage_full_path(const struct storage *st, slice path, char out[DISK_PATH_MAX]);
 
-/* The folder as the journal names it: relative to the journal's own, so that both can be moved together. */
+/* Returns the directory as the journal names it: relative to the journal's own directory, so that both can be
+ * moved together. */
 const char *storage_relative(const struct storage *st, const char *dir);
 
 struct storage_calls {
@@ -161,57 +180,62 @@ struct storage_calls {
 /* Runs all items, about `count` of them, on several threads if that pays. Returns when all are done. */
 void storage_in_parallel(const struct storage *st, const struct storage_calls *calls, size_t count);
 
-/* Sync a file, and know of it when that fails. */
+/* Fsyncs a file, and records a failure for storage_suspect. */
 int storage_sync_file(struct storage_file *f);
-/* The same unless the file is durable already. Waits for a sync that another thread has begun. */
+/* Works like storage_sync_file, but skips a file that is durable already. Waits for an fsync that another
+ * thread has begun. */
 int storage_catch_up(struct storage_file *f);
 void storage_file_unref(struct storage_file *f);
-/* Returns the record of an edited path with a reference, or NULL if it has none. With `create` it gets one,
- * and NULL means allocation failure. [any thread] */
+/* [any thread] Returns the record of an edited path, with a reference, or NULL if there is none. With
+ * `create` a missing record is created, and NULL means allocation failure. */
 struct storage_file *storage_edited_file(struct storage *st, slice path, bool create);
-/* [the thread of what is large] Make a released file safe and close it: one that was deleted would keep its
- * space until its segment is retired, which may be never. false: there was none. */
+/* [bulk thread, if there is one] Makes one released file durable and closes it. Otherwise a deleted file
+ * would keep its disk space until its segment is retired, which may be never. Returns false if no file was
+ * waiting. */
 bool storage_close_released(struct storage *st);
-/* The segment that takes entries now has bytes of the file: it must be synced before that can go. */
+/* Marks the file as dirty and adds it to the current segment's list, so that it is synced before that segment
+ * is retired. */
 int storage_list_dirty(struct storage *st, struct storage_file *f);
-/* The same for a file that has not changed. Without a segment it does nothing. */
+/* Adds the file to the current segment's list without marking it as dirty. Without a segment it does
+ * nothing. */
 int storage_list_file(struct storage *st, struct storage_file *f);
-/* There is a segment that takes entries; a new one when the present is full or broken. */
+/* Ensures that a segment can take entries. It begins a new one if the current one is full or broken. */
 int storage_ready_segment(struct storage *st);
-/* Begins a new segment if storage_tick has decided that the others go. */
+/* Begins a new segment if storage_tick has decided to drop the existing ones. */
 void storage_shed_segments(struct storage *st);
 /* Calls journal_confirm if the journal has had no group between two calls of storage_tick. */
 enum { QUIET_DUE = 2, QUIET_DONE };
 void storage_confirm_journal(struct storage *st);
 /* Takes the next step to retire the oldest segment that takes no more entries. Returns true if there was one.
- * With a bulk thread it leaves the fsyncs of the files to that. */
+ * With a bulk thread it leaves the fsyncs of the files to that thread. */
 bool storage_retire_step(struct storage *st);
 /* [bulk thread] Syncs some files of the segment that is retiring. Returns false if there is none. */
 bool storage_sync_retiring(struct storage *st);
-/* Syncs the files of all segments and retires these, but for the present one. */
+/* Syncs the files of all segments, and retires all segments except the current one. */
 int storage_retire_all(struct storage *st);
-/* A piece of the space that the present segment will need. true: something was done. */
+/* Writes ahead one chunk of the space that the current segment will need. Returns true if it did any work. */
 bool storage_grow_ahead(struct storage *st);
-/* After a group: goes on retiring, and waits for that if too many segments have gathered. */
+/* Continues to retire old segments after a group commit, and waits for that if there are too many. */
 void storage_keep_pace(struct storage *st);
 /* Syncs what only the journal holds of the job's store (`settle`) and of its path `forget`, and then cancels
  * those entries in the journal. */
 int storage_settle(struct storage *st, const struct storage_job *j);
-/* At the end: files that could not be synced are let go. */
+/* Frees the dirty lists at the close, including the files that could not be synced. */
 void storage_free_lists(struct storage *st);
 
 /* storage_edit.c */
-/* Before the journal gets the edits: makes the removal of a directory durable that they create again. */
+/* Call it before the edits are written to the journal. If they re-create a directory, it first makes the old
+ * directory's removal durable. */
 int storage_edits_begin(struct storage *st, const struct storage_edits *);
-/* After the journal has them: changes the files, without an fsync. */
+/* Applies the edits to their files, without an fsync. Call it after the journal has them. */
 int storage_edits_apply(struct storage *st, const struct storage_edits *);
-/* After the journal has failed with `rc`: a job that only removes is done with fsyncs of its own, because it
- * may be what frees a full disk. Returns the job's result. */
+/* Call it after the journal has failed with `rc`. A job that only removes files is then carried out with
+ * fsyncs of its own, because it may free a full disk. Returns the job's result. */
 int storage_edits_without_journal(struct storage *st, struct storage_job *, int rc);
 /* Records that a job has failed, if it removes a directory. */
 void storage_edits_note_failure(struct storage *, const struct storage_edits *, int rc);
-/* Lists the paths of the edits as dirty. That precedes their write to the journal, which may fail and still
- * leave them there. */
+/* Adds the paths of the edits to the current segment's list. Call it before they are written to the journal,
+ * because a failed write may still leave them there. */
 int storage_edits_list(struct storage *st, const struct storage_edits *);
 /* Creates a directory and up to `parents` missing ones above it, without an fsync. */
 int storage_make_dir(struct disk *, const char *path, uint64_t parents);
@@ -221,8 +245,8 @@ int storage_sync_path(struct disk *, const char *path, bool *is_file);
 int storage_sync_edited(struct storage_file *f);
 /* Removes a file or a tree without an fsync, meta.inf first. */
 int storage_remove_path(struct disk *, const char *path);
-/* Syncs the directories above the file for which the journal stands in. Without that, an fsync of the file
- * would not make its bytes durable. */
+/* Syncs the file's ancestor directories whose changes only the journal holds. Without that, an fsync of the
+ * file would not make its bytes durable. */
 int storage_catch_up_names(const struct storage_file *f);
 bool storage_is_within(slice path, slice dir);
 
@@ -244,12 +268,12 @@ int storage_sync_everything(struct storage *st);
 /* Reads the edits that an earlier start has kept, and appends them to the journal's. They point into `file`,
  * which the caller frees in any case. */
 int storage_read_held_edits(struct storage *st, struct byte_buf *file);
-/* Takes the result of a call for the path. Returns 0 if that was a refusal and the path is held now.
- * Otherwise returns the result, or -ENOMEM. */
+/* Handles the result `rc` of a file operation on the path. If the operation was refused, it holds the path's
+ * directory and returns 0. Otherwise it returns `rc`, or -ENOMEM. */
 int storage_hold(struct storage *st, const bool *counts, slice path, int rc);
 const struct storage_hold *storage_find_hold(const struct storage *st, slice path);
-/* Durably replaces the file that had the bytes `before`, or removes it if nothing is held. `has_skipped` says
- * that some edits do not count because they do not fit their files. */
+/* Durably replaces the file of held edits, whose old content is `before`, or removes it if nothing is held.
+ * `has_skipped` says that some edits were skipped because they do not fit their files. */
 int storage_keep_held_edits(struct storage *st, const bool *counts, bool has_skipped, slice before);
 void storage_free_holds(struct storage *st);
 

@@ -1,8 +1,8 @@
 /* Repeats the edits that a crash has left in the journal, before anything reads the store.
  *
- * Only the edits that still count are repeated: a later one may have replaced the file, removed it or a
- * directory above it, or said that it is durable. Every file that gets bytes is replaced by a copy, because
- * the page cache may show bytes whose fsync has failed. A crash during the replay only repeats it. */
+ * Superseded edits are not repeated: a later entry may have replaced the file, removed it or a directory
+ * above it, or declared it durable. Every file that gets bytes is replaced by a copy, because the page cache
+ * may show bytes whose fsync has failed. A crash during the replay only repeats it. */
 #include "base/refusal.h"
 #include "store/files.h"
 #include "store/journal_basis.h"
@@ -15,18 +15,19 @@
 
 /* A path that the journal names. */
 struct named {
-    struct table_item item; /* first */
-    bool cancels_tree;      /* seen from the journal's end: earlier edits at and below it do not count */
-    bool renew;             /* it has got bytes in place */
-    int rc;                 /* of its sync */
+    struct table_item item; /* It must be the first member. */
+    bool cancels_tree;      /* A later entry cancels the earlier edits at and below this path. */
+    /* The replay has written to the file in place, so a fresh copy is to replace it. */
+    bool renew;
+    int rc; /* The result of the path's fsync. */
     char path[];
 };
 
 struct replay {
     struct storage *storage;
-    struct table later;   /* the paths whose earlier edits do not count */
+    struct table later;   /* The paths whose earlier edits are superseded. */
     struct table changed; /* the files and directories to sync */
-    struct named *next;   /* to sync */
+    struct named *next;   /* The next item of `changed` to sync. */
 };
 
 /* Returns the path's item, which it adds if need be, or NULL on allocation failure. */
@@ -88,7 +89,8 @@ static int keep_other_key(struct disk *d, const char *path, slice bytes)
     return moved == -ENOENT ? 0 : moved;
 }
 
-/* A full disk has no room for a copy. After a kill the file has its content already. */
+/* Replaces a file. A full disk has no room for the temporary copy, which is no error if the file already has
+ * the content, as after a kill. */
 static int put(struct disk *d, const char *path, slice bytes)
 {
     struct byte_buf there = {0};
@@ -166,7 +168,8 @@ static int sync_all_changed(struct replay *r, const bool *counts)
     r->next = table_item_after(&r->changed, NULL);
     for (struct named *n; rc == 0 && (n = next_changed(r)) != NULL;) {
         slice path = slice_str(storage_relative(st, n->path));
-        if (storage_find_hold(st, path) == NULL) /* The call may have been another thread's. */
+        /* The fsync may have run on another thread, so its refusal is noted again here. */
+        if (storage_find_hold(st, path) == NULL)
             rc = storage_hold(st, counts, path, refusal_note(n->rc, n->path));
     }
     return rc;
@@ -229,7 +232,7 @@ static int compare_with_files(struct storage *st, bool *counts)
         skipped = skip_misfits(st, counts);
     if (skipped != 0)
         return skipped;
-    /* A copy would lose the mtime that a repetition of these checks needs. */
+    /* Copying the segments would lose their mtime, which these checks need if the start is repeated. */
     return may_be_foreign || st->opt.dry_run ? 0 : journal_secure_edits(st->journal);
 }
 
@@ -260,7 +263,8 @@ static bool removes_other_directory(struct storage *st, const struct journal_ent
            !is_created_in_group(edits, i);
 }
 
-/* `held` has the bytes of the file of held edits, which the journal's include by now. */
+/* `held` is the content of the file of held edits, which have already been appended to the journal's
+ * edits. */
 static int replay(struct storage *st, slice held)
 {
     size_t count;
@@ -281,8 +285,8 @@ static int replay(struct storage *st, slice held)
     }
     if (rc == 0)
         rc = sync_all_changed(&r, counts);
-    /* After a kill the edits that follow the damage are only in the page cache, and their segment is about to
-     * go. */
+    /* After a kill, the edits that follow the journal's damage are only in the page cache, and their segment
+     * is about to be removed. */
     if (rc == 0 && journal_was_damaged(st->journal) && !st->opt.dry_run)
         rc = storage_sync_everything(st);
     if (rc == 0)

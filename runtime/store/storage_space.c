@@ -9,11 +9,11 @@
 
 #define RESERVE_FILE  "midge.reserve"
 #define HEADROOM_MAX  (UINT64_C(64) << 20)
-#define HEADROOM_PART 8                     /* of a small disk */
-#define RESERVE_PART  4                     /* of the headroom */
-#define SEGMENT_PART  8                     /* of the headroom: the size of a segment while space is scarce */
-#define SCARCE_BELOW  4                     /* headrooms */
-#define AMPLE         (UINT64_C(256) << 30) /* free bytes at which no reserve is taken */
+#define HEADROOM_PART 8                     /* On a small disk, the headroom is 1/8 of the disk. */
+#define RESERVE_PART  4                     /* The reserve is 1/4 of the headroom. */
+#define SEGMENT_PART  8                     /* While space is scarce, a segment is 1/8 of the headroom. */
+#define SCARCE_BELOW  4                     /* Space is scarce below this many headrooms. */
+#define AMPLE         (UINT64_C(256) << 30) /* With this many free bytes, no reserve is taken. */
 
 void storage_drop_reserve(struct storage *st)
 {
@@ -57,7 +57,7 @@ uint64_t storage_check_space(struct storage *st)
 {
     uint64_t space, total;
     if (!st->opt.keeps_room || disk_space(st->opt.disk, st->dir, &space, &total) < 0 || total == 0)
-        return UINT64_MAX; /* The writes report a full disk. */
+        return UINT64_MAX; /* Without a measurement, a full disk shows only when writes fail. */
     uint64_t headroom = headroom_of(total);
     st->scarce_segment = space < SCARCE_BELOW * headroom ? headroom / SEGMENT_PART + DISK_PAGE : 0;
     adjust_reserve(st, space, headroom);

@@ -10,7 +10,8 @@ bool store_syncs_each_commit(struct store *);
 /* Starts making the changes so far survive a power cut, also with a sync interval. Returns their mark. A
  * failure is reported by hooks.progress. */
 uint64_t store_sync_later(struct store *);
-/* Returns true if that has ended for the mark. A hook is called when the result changes. */
+/* Returns true if the sync that store_sync_later began for this mark has completed. A hook is called when the
+ * result changes. */
 bool store_is_synced(struct store *, uint64_t mark);
 /* Returns false while a failed write keeps any sync from ending. */
 bool store_can_sync(struct store *);

@@ -12,16 +12,17 @@ bool store_was_rebuilt(struct store *);
 /* Returns false while a file store cannot read its files after a failed write. Its state is meaningless then.
  */
 bool store_is_loaded(struct store *);
-/* Returns the error that reads get while such a store lacks some of its blocks, or STORE_OK. Check it before
- * you hand out or act on store_state, which cannot fail. */
+/* Returns the error that reads get while a store lacks some of its blocks after a failed write, or STORE_OK.
+ * Check it before you hand out or act on store_state, which cannot fail. */
 enum store_rc store_read_error(struct store *);
-/* Tries to load such a store now. store_is_loaded has the result, and the log has the cause of a failure. */
+/* Tries now to load a store that is not loaded. store_is_loaded has the result, and the log has the cause of
+ * a failure. */
 void store_load_again(struct store *);
 /* While `is_unfinished` returns true for its last sequence, a file store's reloads and maintenance evict
  * nothing by count or size. The owner is about to truncate or complete that write, which must not displace
  * older messages. The function must not call the store. */
 void store_watch_tail(struct store *, bool (*is_unfinished)(void *ctx, uint64_t last), void *ctx);
-/* Carries out the evictions that have waited for that. Maintenance repeats them after a failure. */
+/* Carries out the evictions that store_watch_tail has deferred. Maintenance repeats them after a failure. */
 void store_finish_tail(struct store *);
 /* Loads a message as store_load does, but blocks on the disk and never returns
  * STORE_AGAIN. That reads one window after a rebuild, and otherwise at most one block. */

@@ -6,7 +6,7 @@
 
 enum { VISITS_MAX = 4096 }; /* subjects that a step may visit whatever its budget */
 
-/* With the filter's copy in one block. */
+/* The operation and its copy of the filter share one allocation. */
 struct store_work *work_begin(struct store_work **list, struct store_filter f)
 {
     size_t bytes = 0;
@@ -129,7 +129,7 @@ bool work_plan_count(struct store_work **list, struct store_filter f, uint64_t f
 enum store_rc work_plan_purge(struct store_work **list, struct store_filter f, uint64_t total, uint64_t keep,
                               uint64_t below, uint64_t last, struct store_cursor *c)
 {
-    if (c->work != NULL) { /* What was stored during the sum stays. */
+    if (c->work != NULL) { /* Messages that were stored during the sum are not purged. */
         total -= c->work->found;
         last = c->work->last;
         work_end(list, c);

@@ -1,8 +1,8 @@
-/* work.h: long work on a store that goes in pieces, and what happens to it between them. For both kinds of
- * store, not for their users.
+/* work.h: the state of a long operation on a store, such as a count or purge, that runs in steps. For both
+ * kinds of store, not for their users.
  *
- * A store keeps a list of all work under way and tells it of each message that comes or goes, so that a count
- * is right at its end. One owner, the store's. */
+ * A store keeps a list of all operations in progress, and notifies them of each message that is stored or
+ * removed, so that a count is right at its end. Owner thread: the store's. */
 #ifndef STORE_WORK_H
 #define STORE_WORK_H
 
@@ -11,20 +11,23 @@
 
 struct store_work {
     struct store_work *next;
-    struct store_filter filter; /* a copy */
-    uint64_t first;             /* from here on, */
-    uint64_t at;                /* up to here it has been looked, */
-    uint64_t last;              /* and it goes on to here */
+    struct store_filter filter; /* The operation's own copy of the filter. */
+    uint64_t first;             /* The first sequence of the operation's range. */
+    uint64_t at;                /* The next sequence to examine. */
+    uint64_t last;              /* The last sequence of the range. */
     uint64_t found;
-    uint64_t left;     /* of a purge: how many may still go */
-    uint64_t keep;     /* of a purge: how many must stay */
-    uint64_t sure;     /* of a purge: the next messages match up to here */
-    uint64_t mark;     /* of a purge of everything: the changes that its next step waits for */
-    unsigned failures; /* of a purge: the store's rollbacks when it began */
-    bool counts;       /* `found` is the number of live matches in first..at - 1, */
-    bool leave_out;    /* which are those not wanted; else those stored since are counted, too */
-    bool stale;        /* the store was emptied or reloaded */
-    bool tidies;       /* all has gone; what is left is to free this, and files */
+    uint64_t left;     /* For a purge: the number of messages that it may still remove. */
+    uint64_t keep;     /* For a purge: the number of messages that must stay. */
+    uint64_t sure;     /* For a purge: the next messages are known to match up to this sequence. */
+    uint64_t mark;     /* For a purge of everything: the mark of the changes that its next step waits for. */
+    unsigned failures; /* For a purge: the store's number of rollbacks when the purge began. */
+    /* The operation is a count, and `found` is the number of live matches in first..at - 1. */
+    bool counts;
+    /* `found` counts the messages that are to be left out of the result. Otherwise it also includes matches
+     * that were stored after the start. */
+    bool leave_out;
+    bool stale;  /* the store was emptied or reloaded */
+    bool tidies; /* All messages are removed. Only `subjects` and the files are left to free. */
     struct subject_index *subjects;
     /* See work_sum. */
     enum { SUM_NONE, SUM_RUNNING, SUM_KNOWN } sum;
@@ -32,9 +35,10 @@ struct store_work {
     struct subject_walk walk;
 };
 
-/* A work at the head of the list, zeroed but for the filter; NULL when out of memory. */
+/* Adds an operation at the head of the list, zeroed except for a copy of the filter. Returns NULL on
+ * allocation failure. */
 struct store_work *work_begin(struct store_work **list, struct store_filter);
-/* The cursor's work is over; its count stays. */
+/* Frees the cursor's operation, if it has one. The cursor keeps its count. */
 void work_end(struct store_work **list, struct store_cursor *);
 void work_end_all(struct store_work **list);
 /* Returns true if a count or purge has yet to be planned, which starts with work_sum. */
@@ -53,16 +57,16 @@ uint64_t work_total(const struct store_work *work, struct subject_index *index, 
  * on allocation failure. */
 bool work_plan_count(struct store_work **list, struct store_filter, uint64_t first, uint64_t last,
                      bool leave_out, struct store_cursor *);
-/* The same for a purge of all but `keep` of the `total` matches, in a store that ends at `last`. Returns
- * STORE_EOF, and ends the work, if nothing is to go. */
+/* Makes the cursor's work a purge of all but `keep` of the `total` matches, in a store that ends at `last`.
+ * Returns STORE_EOF, and ends the work, if there is nothing to remove. */
 enum store_rc work_plan_purge(struct store_work **list, struct store_filter, uint64_t total, uint64_t keep,
                               uint64_t below, uint64_t last, struct store_cursor *);
-/* Returns true if looking at so many messages costs less than the sum. */
+/* Returns true if reading so many messages costs less than summing the filter's subjects in the index. */
 bool work_prefers_walk(struct subject_index *index, struct store_filter, uint64_t messages);
 /* Returns true if one step may visit all subjects that the filter could match. */
 bool work_may_visit(struct subject_index *index, struct store_filter, size_t budget);
 
-/* A message on the subject was stored behind all others; one is gone. */
+/* These notify all operations that a message on the subject was appended, or removed. */
 void work_came(struct store_work *list, slice subject);
 void work_gone(struct store_work *list, slice subject, uint64_t seq);
 /* Notes that the store was emptied or reloaded, and now ends at `last`. */

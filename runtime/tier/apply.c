@@ -51,8 +51,8 @@ static enum store_rc drop_front(struct tier *t, uint64_t through)
     return store_compact(t->local, through + 1, &dropped);
 }
 
-/* Makes the messages up to a sequence remote. If the disk fails, they count twice until tier_shed succeeds.
- */
+/* Makes the messages up to `through` remote, and drops them from the local store. If the disk fails, they
+ * count twice until tier_shed succeeds. */
 static enum store_rc move_split(struct tier *t, uint64_t through)
 {
     assert(through <= t->saving.saved_evicted);
@@ -98,7 +98,8 @@ enum store_rc tier_align(struct tier *t)
         return rc;
     rc = move_split(t, m->evicted);
     uint64_t last = local_state(t).last;
-    if (last < m->evicted) /* Otherwise the stream can run, and tier_shed tries again. */
+    /* Only then is a failure fatal. Otherwise the stream can run, and tier_shed tries again. */
+    if (last < m->evicted)
         return rc;
     rc = t->view.replicated || last >= m->uploaded
              ? STORE_OK
@@ -214,18 +215,21 @@ static enum store_rc apply_to_manifest(struct tier *t, struct tier_record record
     return rc;
 }
 
-/* Without a log, a crash could otherwise keep the cut of the disk, and bring older remote messages back.
- * That holds for all uploaded messages once the disk enforces the limits on those after them. */
+/* Saves the removal of the remote messages below `below` before the local store is cut. Without a Raft log, a
+ * crash could otherwise keep the local cut and bring older remote messages back. That holds for all uploaded
+ * messages once the local store enforces the limits on the later ones. */
 static void cut_remote_durably(struct tier *t, uint64_t below)
 {
     BLOCKING_EXEMPT(SYNC_FOR_BACKLOG);
     if (t->view.replicated || !manifest_cut(&t->manifest, SLICE_EMPTY, below))
         return;
     tier_save_record(t, SLICE_EMPTY, SAVE_SOON);
-    (void)tier_save_now(t); /* A full disk needs the cut all the more, and the save is repeated. */
+    /* A failure must not stop the cut, which a full disk needs most. The save is repeated. */
+    (void)tier_save_now(t);
 }
 
-/* The leader's cuts enforce the limits, on the disk too. */
+/* Applies a TIER_CUT record, by which the leader enforces the limits, to the manifest and to the local
+ * store. */
 static enum store_rc apply_trim(struct tier *t, struct tier_record record, slice bytes)
 {
     struct byte_reader r = record.fields;
@@ -266,7 +270,8 @@ static void follow_standing(struct tier *t, enum tier_record_kind kind)
         t->leading.parent = (struct tier_object){0};
 }
 
-/* Looks at the garbage from that position on. */
+/* Returns true if the garbage from position `from` on has a segment that must go urgently, because a message
+ * in it was erased. */
 static bool has_discarded_erased(const struct manifest *m, size_t from)
 {
     while (from < m->garbage_count && (!m->garbage[from].urgent || m->garbage[from].object.is_checkpoint))
@@ -289,10 +294,12 @@ static enum store_rc apply_numbered(struct tier *t, struct tier_record record, s
         rc = kind == TIER_RECALL ? apply_recall(t, record) : apply_to_manifest(t, record, bytes, urgency);
     if (rc == STORE_OK && (kind == TIER_ADOPT || (kind == TIER_EVICT && t->incomplete > 0)))
         rc = finish_evictions(t);
-    if (t->manifest.version == before) /* Otherwise the record counts, even if it could not be saved yet. */
+    /* The record was not applied. If the version has changed it counts, even if it could not be saved yet. */
+    if (t->manifest.version == before)
         return rc;
     t->changes += kind != TIER_BEGIN && kind != TIER_CHECKPOINT && kind != TIER_FORGET;
-    if (has_discarded_erased(&t->manifest, garbage)) /* Older frames of tier.db have the message's subject. */
+    /* Older frames of tier.db still have the erased message's subject. */
+    if (has_discarded_erased(&t->manifest, garbage))
         tier_save_record(t, SLICE_EMPTY, SAVE_SOON);
     follow_standing(t, kind);
     upload_check_recorded(t);

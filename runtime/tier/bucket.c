@@ -12,8 +12,9 @@
 struct directory {
     struct bucket base;
     struct disk *disk;
-    struct log *log;             /* or NULL */
-    char witness[DISK_PATH_MAX]; /* exists once the root has had its marker; or empty */
+    struct log *log; /* or NULL */
+    /* The path of a local directory that exists once the root has had its marker, or empty. */
+    char witness[DISK_PATH_MAX];
     char root[];
 };
 
@@ -50,7 +51,7 @@ static bool check_write(enum store_rc rc, const char *path, struct bucket_error 
     return ok;
 }
 
-/* Sets *marked to whether the root has its marker. Fails if it has lost that. */
+/* Sets *marked to whether the root has its marker. Fails if the root once had a marker and has lost it. */
 static bool is_mounted(const struct directory *d, bool *marked, struct bucket_error *e)
 {
     char path[DISK_PATH_MAX];
@@ -61,7 +62,8 @@ static bool is_mounted(const struct directory *d, bool *marked, struct bucket_er
                        d->root);
 }
 
-/* A server's first put has no marker to miss. `midge tier init` has no witness, and accepts any directory. */
+/* Returns true if the root may get its marker. At a server's first put no marker can be missing yet, so fstab
+ * is checked instead. `midge tier init` has no witness, and accepts any directory. */
 static bool may_mark(const struct directory *d, struct bucket_error *e)
 {
     char point[DISK_PATH_MAX];
@@ -70,7 +72,8 @@ static bool may_mark(const struct directory *d, struct bucket_error *e)
                        point);
 }
 
-/* Creates the directories above a key. */
+/* Checks that the root is mounted, marks it, and creates the directories above the key. Writes the object's
+ * path and its parent's. */
 static bool prepare(const struct directory *d, const char *key, char path[DISK_PATH_MAX],
                     char parent[DISK_PATH_MAX], struct bucket_error *e)
 {
@@ -85,7 +88,8 @@ static bool prepare(const struct directory *d, const char *key, char path[DISK_P
         log_wrn(d->log, "JetStream has marked \"%s\" as its tier; check that this is on the right volume",
                 d->root);
     if (rc == STORE_OK && d->witness[0] != '\0' && disk_stat(d->disk, d->witness, &st) != 0)
-        (void)files_make_dirs(d->disk, d->witness, true); /* A full disk needs the put all the more. */
+        /* A failure must not stop the put, which a full disk needs most. */
+        (void)files_make_dirs(d->disk, d->witness, true);
     if (!path_of(d, key, path, e))
         return false;
     snprintf(parent, DISK_PATH_MAX, "%.*s", (int)(strrchr(path, '/') - path), path);
@@ -100,8 +104,8 @@ static bool dir_put(struct bucket *b, const char *key, slice bytes, struct bucke
            check_write(files_write(d->disk, path, bytes, parent), path, e);
 }
 
-/* An empty file is what a crash has left. A file system without locks acts like a store without conditions.
- */
+/* An empty file is a leftover of a crash, and is filled. On a file system without locks, this acts like an
+ * object store without conditional writes. */
 static bool dir_create(struct bucket *b, const char *key, slice bytes, struct bucket_error *e)
 {
     const struct directory *d = (struct directory *)b;

@@ -6,20 +6,20 @@
 #include "base/turn_work.h"
 
 #define KEPT      (30 * NS_PER_SECOND)
-#define ABANDONED (2 * NS_PER_SECOND) /* without a call */
+#define ABANDONED (2 * NS_PER_SECOND) /* A census counts as abandoned after this time without a call. */
 
-enum { SUBJECTS_MAX = 500000 }; /* in all censuses of a stream */
+enum { SUBJECTS_MAX = 500000 }; /* The most subjects in all censuses of a stream together. */
 
 struct census {
     struct census *next;
     struct subject_index *remote;
-    uint64_t through;  /* it has the messages up to here */
-    uint64_t removals; /* of the manifest, when it began */
-    uint64_t requests; /* of the tier, likewise */
+    uint64_t through;  /* `remote` covers the messages up to this sequence. */
+    uint64_t removals; /* manifest.removals when the census began. */
+    uint64_t requests; /* tier.requests when the census began. */
     bool is_repeated;
     int64_t used_at;
-    struct subject_index *all; /* with the local subjects; or NULL */
-    uint64_t reports;          /* of the tier, when that was made */
+    struct subject_index *all; /* `remote` merged with the local subjects, or NULL. */
+    uint64_t reports;          /* tier.reports when `all` was made. */
     slice filter;
     uint8_t text[];
 };
@@ -46,7 +46,7 @@ void census_sweep(struct tier *t, bool all)
     }
 }
 
-/* Returns NULL on allocation failure. */
+/* Returns the filter's census, which it creates if need be, or NULL on allocation failure. */
 static struct census *census_of(struct tier *t, slice filter)
 {
     struct census *c = t->censuses;
@@ -90,7 +90,8 @@ static enum store_rc add_segment(struct tier *t, struct census *c, struct tier_s
     return rc;
 }
 
-/* The censuses that nobody works on make room first. */
+/* Returns true if all censuses together are within SUBJECTS_MAX. It first resets finished and abandoned ones
+ * to make room. */
 static bool has_room(struct tier *t, const struct census *own)
 {
     uint64_t all = subject_index_count(own->remote);

@@ -4,7 +4,7 @@
 
 #include "base/turn_work.h"
 
-#define BEFORE_ALL_MESSAGES 0 /* as the time of an update that must not expire anything */
+#define BEFORE_ALL_MESSAGES 0 /* The time to pass to an update that must not expire any message. */
 
 static struct store *local_of(struct store *s)
 {
@@ -76,7 +76,8 @@ static void save_removal(struct tier *t, struct byte_buf *record)
     if (t->manifest.folding.segments > 0)
         tier_drop_merged(t);
     tier_report(t);
-    t->options.hooks.ready(t->options.hooks.ctx); /* A reader may wait for what has gone. */
+    /* A reader may be waiting for a message that has just been removed. */
+    t->options.hooks.ready(t->options.hooks.ctx);
 }
 
 static struct byte_buf cut_record(struct tier *t, slice filter, uint64_t below)
@@ -100,7 +101,7 @@ static void save_earlier_cuts(struct tier *t)
     buf_free(&record);
 }
 
-/* The result is exact after tier_prepare_remove. */
+/* Returns false if the message is known to be removed. The result is exact after tier_prepare_remove. */
 static bool may_be_live(const struct tier_segment *s, uint64_t seq)
 {
     size_t i = 0;
@@ -113,15 +114,17 @@ static bool may_be_live(const struct tier_segment *s, uint64_t seq)
     return i < s->row_count;
 }
 
-/* A local removal can fail after the message has gone, as when its bytes cannot be overwritten. */
+/* Returns true if the local store no longer has the message. A local removal can fail after the message has
+ * gone, as when its bytes cannot be overwritten. */
 static bool has_left_the_disk(struct tier *t, uint64_t seq)
 {
     return !t->saving.rolled_back && seq > t->manifest.split &&
            tier_local_gaps(t, (struct store_range){seq, seq}, NULL, NULL) == 0;
 }
 
-/* A crash can keep a delete on the disk and lose it in the manifest. Its repetition gets the reply "not
- * found", which waits for no watermark. */
+/* Saves the manifest at once, for a delete that has found its message only there. A crash can keep a delete
+ * in the local store and lose it in the manifest. The repeated delete gets the reply "not found", which waits
+ * for no watermark. */
 static enum store_rc complete_removal(struct tier *t)
 {
     BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
@@ -140,7 +143,8 @@ static enum store_rc op_remove(struct store *store, uint64_t seq, enum store_rem
     bool is_gone = rc == STORE_OK || has_left_the_disk(t, seq);
     if (erase && is_gone && manifest_erase_copies(&t->manifest, seq))
         save_removal(t, &(struct byte_buf){0});
-    /* An erase also takes a removed message out of its object. Without the index, a replica cannot tell. */
+    /* An erase also takes an already removed message out of its object. Without the segment's index, a
+     * replica cannot tell whether the object has the message. */
     bool is_live = s != NULL && may_be_live(s, seq);
     if (!is_live && rc == STORE_OK && *removed)
         save_earlier_cuts(t);
@@ -176,7 +180,9 @@ static enum store_rc op_purge(struct store *s, slice filter, uint64_t below, uin
     below = below == 0 ? m->uploaded + 1 : min_u64(below, m->uploaded + 1);
     tier_before_purge(t);
     bool changes = manifest_cut(m, filter, below);
-    if (changes || tier_may_be_torn(t)) /* The purge may take the replacements of an earlier one. */
+    /* Even without a change of the manifest, this purge may remove the messages that replace those of an
+     * earlier purge. */
+    if (changes || tier_may_be_torn(t))
         t->purged_after = local_state(t).last;
     if (changes) {
         struct byte_buf record = cut_record(t, filter, below);
@@ -193,7 +199,8 @@ static enum store_rc op_compact(struct store *s, uint64_t first, uint64_t *purge
     return store_purge(s, SLICE_EMPTY, first, 0, purged);
 }
 
-/* Only committed messages are uploaded, so no rollback reaches them. It can reach gathered ones. */
+/* Only committed messages are uploaded, so no rollback reaches them. It can reach messages that were gathered
+ * for an upload, so that upload is abandoned. */
 static enum store_rc op_truncate(struct store *s, uint64_t last, int64_t now, size_t budget,
                                  struct store_cursor *c)
 {
@@ -234,7 +241,7 @@ static enum store_rc bisect(struct tier *t, struct tier_segment *s, struct store
 
 static enum store_rc find_kept(struct tier *t, struct store_filter f, uint64_t keep, uint64_t *below)
 {
-    TURN_EXEMPT(); /* The manifest and the local store must be read at one moment. */
+    TURN_EXEMPT(); /* The manifest and the local store must be read at the same instant. */
     const struct store_state st = local_state(t);
     struct store_subject_state part = {0};
     enum store_rc rc = store_pending(t->local, f, st.first, false, &part.msgs);
@@ -291,7 +298,9 @@ enum store_rc tier_prepare_purge(struct tier *t, slice filter, uint64_t *below, 
 {
     const struct store_filter f = tier_plain_filter((struct store_filter){.subjects = &filter, .count = 1});
     uint64_t bound = *below;
-    uint64_t from = *keep == 0 && tier_eviction_fails(t) ? UINT64_MAX : 0; /* Then only the count is low. */
+    /* If the eviction keeps failing, the purge does not wait for it. Only the reported count is then too
+     * low. */
+    uint64_t from = *keep == 0 && tier_eviction_fails(t) ? UINT64_MAX : 0;
     enum store_rc rc = !tier_may_read(t, from) ? STORE_AGAIN
                        : *keep > 0             ? find_kept(t, f, *keep, &bound)
                                                : STORE_OK;
@@ -305,14 +314,14 @@ enum store_rc tier_prepare_purge(struct tier *t, slice filter, uint64_t *below, 
     return s != NULL && needs_index(s, f, bound) ? tier_want_index(t, s) : STORE_OK;
 }
 
-/* ---- durability and life ---- */
+/* ---- durability and lifecycle ---- */
 
 static enum store_rc op_sync(struct store *s)
 {
     return has_unsaved(tier_of(s)) ? tier_save_now(tier_of(s)) : store_sync_now(local_of(s));
 }
 
-/* Replaying a record can make a segment stale, so the file is left with exact counts and without records. */
+/* Replaying a record can make a segment stale, so tier.db is left with exact counts and without records. */
 static enum store_rc op_close(struct store *s, int64_t now)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);

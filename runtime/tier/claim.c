@@ -6,10 +6,11 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-/* A link or an owner's marker holds two numbers, which stand in a tier_object, and their checksum. */
+/* A link or an N.owner marker holds two numbers and their checksum. In memory the numbers are kept in a
+ * tier_object. */
 enum { MARKER_BODY = 16, MARKER_SIZE = MARKER_BODY + 4 };
 
-/* Sets a version of 0 if the marker does not exist. */
+/* Reads a marker into *out, whose version is 0 if the marker does not exist. */
 static bool read_marker(struct tier_service *s, const char *key, struct tier_object *out,
                         struct bucket_error *e)
 {
@@ -76,7 +77,8 @@ static enum claim_verdict overtaken(const char *key, struct bucket_error *e)
     return CLAIM_OVERTAKEN;
 }
 
-/* Before its first checkpoint, a recovered stream knows the bucket by its marker. */
+/* Checks that the claim's checkpoint exists. A recovered stream that has no checkpoint yet checks its N.owner
+ * marker instead. */
 static enum claim_verdict find_tip(struct tier_service *s, const struct tier_claim *c, struct bucket_error *e)
 {
     char key[BUCKET_KEY_MAX];
@@ -159,7 +161,8 @@ enum claim_verdict claim_link(struct tier_service *s, const struct tier_claim *c
     link_key(c, c->tip, key);
     if (!settle_marker(s, key, &next, e))
         return CLAIM_UNKNOWN;
-    /* Since the proof, another copy may have linked the tip and deleted both. */
+    /* Since the proof, another instance of the stream may have linked the tip, and deleted the tip and its
+     * link. */
     return tier_object_eq(next, checkpoint) ? find_tip(s, c, e) : overtaken(key, e);
 }
 
@@ -182,7 +185,7 @@ bool claim_is_undisputed(struct tier_service *s, const struct tier_claim *c, str
     return claim_find_dispute(s, c, &found, e) && (!found || bucket_fail(e, CLAIM_DISPUTE_TEXT));
 }
 
-/* A claim looks only at the next number, so the lower ones must have no gap. */
+/* A proof looks only at the number after its own, so the lower numbers must have no gap. */
 bool claim_seize(struct tier_service *s, struct tier_claim *c, struct bucket_error *e)
 {
     char key[BUCKET_KEY_MAX];

@@ -6,18 +6,18 @@
  *
  *     CHECKPOINT.next      names the successor
  *     CHECKPOINT.deleted   the stream was deleted, and waits for its grace period
- *     CHECKPOINT.unsure    a clone may have done that, so `midge tier prune` has to wait
+ *     CHECKPOINT.unsure    a clone may have deleted it, so `midge tier prune` has to wait
  *     N.owner              the N-th recovery or take-over has happened; it holds that history's token
- *     TOKEN.disputed       two copies ran at once, so neither deletes
+ *     TOKEN.disputed       a clone and its original ran at once, so neither deletes
  *     TOKEN.deleting       a replica of a deleted stream has proved the claim for all of them
  *
- * A clone has the same claim as its original, and learns of that only when the original *objects*: to a link
- * with a dispute, and to a deletion with a new checkpoint. So a leader looks for both every CLAIM_WATCH_NS,
- * and a server that may be a clone deletes nothing until its first such marker has stood for
+ * A clone has the same claim as its original, and learns that it is a clone only when the original *objects*:
+ * to a link with a dispute, and to a deletion with a new checkpoint. So a leader looks for both every
+ * CLAIM_WATCH_NS, and a server that may be a clone deletes nothing until its first such marker has stood for
  * CLAIM_OBJECTION_NS.
  *
- * A claim is a copy of what the proof needs. Functions that take the service block, so jobs call them. They
- * set the error unless they return true or CLAIM_HOLDS. */
+ * A struct tier_claim is a snapshot of the data that the proof needs. Functions that take the service block,
+ * so jobs call them. They set the error unless they return true or CLAIM_HOLDS. */
 #ifndef TIER_CLAIM_H
 #define TIER_CLAIM_H
 
@@ -36,7 +36,7 @@
     "another copy of the stream has run at the same time; stop the wrong one, and run `midge tier " \
     "take-over` for the right one"
 #define TIER_INSPECTING_TEXT "checks its segments for a take-over"
-/* An owner's marker without a token, as release 0.3.0 and `recover --replace` write it. */
+/* The content of an N.owner marker without a token, as release 0.3.0 and `recover --replace` write it. */
 #define CLAIM_ANONYMOUS "recovered\n"
 
 struct tier_service;
@@ -45,10 +45,11 @@ struct tier_claim {
     char prefix[TIER_PREFIX_MAX];
     uint32_t recoveries;
     uint64_t owner;
-    /* The stream's checkpoint, or none. A proof advances it over links to `own`. */
+    /* The stream's checkpoint, with version 0 if it has none. A proof advances it along the links to
+     * checkpoints in `own`. */
     struct tier_object tip;
-    /* If set, this checkpoint's link must be the stream's too. That finds a race without conditional writes.
-     */
+    /* If it is set, this checkpoint's link must lead to a checkpoint of this stream too. That detects a race
+     * in a bucket without conditional writes. */
     struct tier_object parent;
     /* The nonces, as u64, of checkpoints that the stream has announced. A crash may have left one linked. */
     struct byte_buf own;
@@ -58,11 +59,12 @@ enum claim_verdict {
     CLAIM_UNKNOWN, /* a request has failed */
     CLAIM_HOLDS,
     CLAIM_MISSING,   /* the tip does not exist: the bucket is another one, or the stream is long outdated */
-    CLAIM_OVERTAKEN, /* another copy has continued the tip */
+    CLAIM_OVERTAKEN, /* Another instance of the stream has linked a checkpoint to the tip. */
     CLAIM_SUCCEEDED, /* a later recovery owns the objects */
 };
 
-/* The caller frees `own`. After an allocation failure, the proof fails. */
+/* Returns the claim of a manifest. The caller frees its `own`. After an allocation failure, the proof
+ * fails. */
 struct tier_claim claim_of(const struct manifest *);
 enum claim_verdict claim_prove(struct tier_service *, struct tier_claim *, struct bucket_error *);
 /* Sets whether the tip has a marker with this suffix. */
@@ -71,9 +73,9 @@ bool claim_find_marker(struct tier_service *, const struct tier_claim *, const c
 /* Makes a checkpoint that has been put the successor of a proven tip. */
 enum claim_verdict claim_link(struct tier_service *, const struct tier_claim *, struct tier_object checkpoint,
                               struct bucket_error *);
-/* Sets whether another copy has disputed the claim. */
+/* Sets *found to whether another instance of the stream has disputed the claim. */
 bool claim_find_dispute(struct tier_service *, const struct tier_claim *, bool *found, struct bucket_error *);
-/* Returns true if no other copy has disputed the claim. */
+/* Returns true if no other instance of the stream has disputed the claim. */
 bool claim_is_undisputed(struct tier_service *, const struct tier_claim *, struct bucket_error *);
 /* Writes the key TOKEN.suffix. */
 void claim_key(const struct tier_claim *, const char *suffix, char out[BUCKET_KEY_MAX]);

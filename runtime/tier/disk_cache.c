@@ -10,7 +10,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { RESERVE = 256 << 20 }; /* The stores refuse writes before the file system is full. */
+/* The most bytes that the cache leaves unused in addition, because the stores refuse writes before the file
+ * system is full. */
+enum { RESERVE = 256 << 20 };
 
 struct part_id {
     uint64_t nonce;
@@ -43,7 +45,7 @@ static void list_part(struct tier_service *s, struct cached_part *p)
     atomic_fetch_add(s->disk_used, (int64_t)p->bytes);
 }
 
-/* Puts the part in front of a chain, and returns it. */
+/* Takes the part out of the cache, puts it in front of `chain`, and returns the new chain. */
 static struct cached_part *unlist_part(struct tier_service *s, struct cached_part *p,
                                        struct cached_part *chain)
 {
@@ -197,7 +199,7 @@ static void empty_directory(struct tier_service *s)
 
 void disk_cache_tidy(struct tier_service *s)
 {
-    if (!s->cache.emptied) /* Only this job sets it. */
+    if (!s->cache.emptied) /* Only this job sets `emptied`, so it needs no lock to read it. */
         empty_directory(s);
     uint64_t left, total;
     bool known = disk_space(s->env->disk, s->dir, &left, &total) == 0;

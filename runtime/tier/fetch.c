@@ -6,15 +6,17 @@
 #include "base/list.h"
 #include "tier/tier_private.h"
 
-/* A part is numbered as in segment_index.chunks, which the pieces follow, or is one of these. */
+/* A part's number is its index in segment_index.chunks, where the pieces follow the chunks, or one of these
+ * values. */
 #define INDEX UINT32_MAX
 #define PAGES (UINT32_MAX - 1)
-/* How long an unused part stays: usually, when the server's budget is exceeded, and after a reader has left
- * it. */
+/* How long an unused part stays in memory. IDLE is the usual time, IDLE_TIGHT applies while the server's
+ * budget is exceeded, and IDLE_READ after a reader has moved past the part. */
 #define IDLE       (5 * NS_PER_SECOND)
 #define IDLE_TIGHT (250 * TIER_MS)
 #define IDLE_READ  (10 * TIER_MS)
-#define LOAD_KEPT  (15 * NS_PER_SECOND) /* after the last reader has asked for a load that fails */
+/* How long a failing load is kept after the last reader has requested it. */
+#define LOAD_KEPT  (15 * NS_PER_SECOND)
 #define SLOT_PAUSE (20 * TIER_MS)
 
 enum { LOADS_MAX = 16, READ_AHEAD = 6, STALE_LOADS = 4, COPIES_MAX = 64 << 20 };
@@ -23,8 +25,8 @@ enum { PIECES_AHEAD = 12, SMALL_PIECE = 4 << 10, SUMMARY_FRONT = 8 << 10, KEY_MA
 struct chunk {
     struct byte_buf bytes;
     int64_t used_at;
-    bool entered, left; /* by a reader that moves forward */
-    uint32_t taken;     /* what has been downloaded of it in pieces */
+    bool entered, left; /* Whether a sequential reader has entered the chunk, and has moved past it. */
+    uint32_t taken;     /* The cost in bytes of the chunk's pieces that were downloaded separately. */
 };
 
 struct copy {
@@ -41,8 +43,8 @@ struct resident {
     int64_t used_at, copied_at;
     size_t index_size, copies_size;
     struct copy *copies;
-    bool has_reader;       /* that moves forward, and has not left */
-    unsigned small_pieces; /* that have been downloaded */
+    bool has_reader;       /* A reader that moves forward is inside this segment. */
+    unsigned small_pieces; /* The number of small pieces that have been downloaded. */
     struct chunk chunks[];
 };
 
@@ -55,13 +57,13 @@ struct page_key {
 
 struct load {
     struct tier_job job;
-    struct load *next, **link; /* `link` is NULL once nobody needs the result */
+    struct load *next, **link; /* `link` is NULL once the result is no longer needed. */
     struct tier_segment *segment;
     uint32_t chunk;
     bool runs, announced, is_late;
     int64_t wanted_at;
     struct backoff backoff;
-    /* For the job. */
+    /* The job uses the fields below. */
     bool cached;
     char key[BUCKET_KEY_MAX];
     uint64_t nonce;
@@ -88,7 +90,7 @@ static size_t parts_of(const struct segment_index *x)
 
 /* ---- memory ---- */
 
-/* Reads only mark a part, and the next sweep gives it the time. */
+/* A read only sets used_at to this value. The next sweep replaces it by the time. */
 #define JUST_USED TIER_NEVER
 
 void tier_take_index(struct tier *t, struct tier_segment *s, struct segment_index *x)
@@ -109,7 +111,7 @@ void tier_take_index(struct tier *t, struct tier_segment *s, struct segment_inde
     bool was_stale = s->stale;
     t->changes += was_stale;
     manifest_attach(&t->manifest, s, &r->index);
-    if (was_stale) /* The next rollup may then pass it by. */
+    if (was_stale) /* The next rollup may then be able to skip the segment. */
         probe_learn(t, s);
     tier_report(t);
 }
@@ -292,7 +294,8 @@ static struct load *new_load(struct tier *t, struct tier_segment *s, uint32_t ch
     return l;
 }
 
-/* A load that hangs counts as failing, from its start. */
+/* Returns true if the load has been failing for too long. A load that hangs counts as failing from its start,
+ * with four times the limit. */
 static bool is_overdue(const struct load *l, int64_t now)
 {
     return l->backoff.since != 0 &&
@@ -315,7 +318,8 @@ static bool has_key(const struct load *l, const struct page_key *key)
             slice_eq(slice_make(l->page_key.text, l->page_key.len), slice_make(key->text, key->len)));
 }
 
-/* `key` is for PAGES. Returns STORE_OK, and sets *done, once they are there. */
+/* Requests the load of a part, and sets *done to that load. `key` is only for PAGES. Returns STORE_OK once
+ * such pages have arrived, and otherwise STORE_AGAIN or STORE_NO_MEMORY. */
 static enum store_rc want_load(struct tier *t, struct tier_segment *s, uint32_t chunk,
                                const struct page_key *key, struct load **done)
 {
@@ -367,7 +371,7 @@ static enum store_rc want(struct tier *t, struct tier_segment *s, uint32_t chunk
     return rc;
 }
 
-/* Returns the text with which all matches begin. */
+/* Returns a key with the prefix that all matches of the filter share. */
 static struct page_key key_of(struct store_filter f)
 {
     struct page_key key = {.len = f.count > 0 ? KEY_MAX : 0};
@@ -422,8 +426,8 @@ static uint32_t piece_of(const struct tier_segment *s, const struct index_entry 
     return s->index->chunk_count + index_piece(s->index, e);
 }
 
-/* Returns the part that is in memory for an entry, or else the one to download. That is its chunk if the
- * pieces so far and those that a reader will need make up a fifth of it. */
+/* Returns the part that has the entry in memory, or else the part to download. That is the whole chunk if the
+ * pieces downloaded so far and those that a forward reader will need make up a fifth of it. */
 static uint32_t part_for(const struct tier_segment *s, const struct index_entry *e,
                          const struct store_filter *forward)
 {
@@ -461,13 +465,13 @@ static void read_ahead(struct tier *t, struct tier_hit at, uint32_t part, struct
             break;
         part = part_for(at.segment, at.entry, &f);
         if (!has_chunk(at.segment, part))
-            (void)want(t, at.segment, part); /* The reader asks again when it gets there. */
+            (void)want(t, at.segment, part); /* The reader requests the part again when it gets there. */
     }
     t->stalled = stalled;
 }
 
-/* Small pieces lie between large messages, as the descriptions in an object store do. A list reads them by
- * their sequences, so no filter announces the next ones. */
+/* Starts loading the next small pieces. They lie between large messages, as the descriptions in an object
+ * store do. A listing reads them by their sequences, so no filter announces the next ones. */
 static void read_small_ahead(struct tier *t, struct tier_segment *s, uint32_t part)
 {
     bool stalled = t->stalled;
@@ -479,7 +483,8 @@ static void read_small_ahead(struct tier *t, struct tier_segment *s, uint32_t pa
     t->stalled = stalled;
 }
 
-/* Returns whether a reader has come to this chunk from an earlier one, which can then go soon. */
+/* Returns true if a reader has come to this chunk from an earlier one, and marks that earlier chunk to be
+ * freed soon. */
 static bool leave_previous(const struct tier *t, const struct tier_segment *s, uint32_t chunk)
 {
     size_t at = manifest_position(&t->manifest, s->first);
@@ -535,7 +540,7 @@ enum store_rc tier_want_backward(struct tier *t, struct tier_segment *s, const s
             c[1].left = true;
         for (uint32_t n = 1; n <= READ_AHEAD && n <= e->chunk && !tier_is_tight(t); n++) {
             if (!has_chunk(s, e->chunk - n))
-                (void)want(t, s, e->chunk - n); /* The reader asks again when it gets there. */
+                (void)want(t, s, e->chunk - n); /* The reader requests the chunk again when it gets there. */
         }
         t->stalled = stalled;
     }
@@ -576,7 +581,7 @@ static bool is_idle(const struct tier *t, int64_t *used_at, int64_t idle)
     return t->view.now - *used_at >= idle;
 }
 
-/* Returns when the oldest load that is running was first wanted, or the present time. A reader that waits for
+/* Returns the earliest time at which a running load was wanted, or the present time. A reader that waits for
  * that load may need the indexes that it has used since. */
 static int64_t oldest_wait(const struct tier *t)
 {
@@ -586,7 +591,8 @@ static int64_t oldest_wait(const struct tier *t)
     return oldest;
 }
 
-/* The leader of a stream with limits cuts the oldest segment again and again. */
+/* Returns true if the segment's index should stay in memory, because the leader of a stream with limits cuts
+ * the oldest segment again and again. */
 static bool is_pinned(const struct tier *t, const struct tier_segment *s)
 {
     return s == t->manifest.segments[0] && s->oldest > s->first && !tier_is_tight(t) &&

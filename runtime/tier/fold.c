@@ -7,18 +7,19 @@
 #include <midge/subject.h>
 
 enum {
-    ENTRY_COST = 10, /* in the encoding, besides the text */
+    ENTRY_COST = 10, /* The encoded size of a table entry, without its text. */
     ROWS_BASE = 64 << 10,
     ROWS_A_SEGMENT = 2 << 10,
     SHIFT_MAX = 31,
     CUTS_SIZE_MAX = 2 << 20,
-    WILDCARD_CUTS_MAX = 128, /* Each is tried on every subject of an index. */
+    WILDCARD_CUTS_MAX = 128, /* Each wildcard cut is tested against every subject of an index. */
 };
 
 struct tier_cut {
     struct table_item item;
-    uint64_t from, below; /* It hides nothing outside. */
-    bool hit;             /* false: only stale segments can hold what it hides */
+    uint64_t from, below; /* The cut hides no message outside this range. */
+    /* The cut is known to hide a message. Otherwise only stale segments can hold one that it hides. */
+    bool hit;
     uint8_t text[];
 };
 
@@ -105,12 +106,12 @@ static bool keep_tracked(void *manifest, struct table_link *link)
            free_item(&e->item, &m->folding.ends_size);
 }
 
-/* A removal, as the ends see it. */
+/* A removal that is being applied to the table of ends. */
 struct trimming {
     struct folding *folding;
-    slice filter; /* empty: all */
+    slice filter; /* It is empty for all subjects. */
     struct store_range gone;
-    struct store_range touched; /* the result: bounds of the messages that it may have taken */
+    struct store_range touched; /* The result: bounds of the messages that the removal may have taken. */
 };
 
 /* Returns false if the subject has no message left. */
@@ -152,7 +153,7 @@ void fold_doubt(struct manifest *m, slice subject, struct store_range gone)
     (void)trim(m, subject, subject.len > 0, gone);
 }
 
-/* ---- the shape ---- */
+/* ---- the shape: a filter that matches all folded subjects ---- */
 
 static slice take_token(slice *rest, bool *more)
 {
@@ -412,7 +413,8 @@ bool fold_cut(struct manifest *m, slice filter, uint64_t below, uint64_t from)
         return false;
     const struct store_range gone = {0, below - 1};
     struct store_range range = fold_bounds(m, filter);
-    bool trims_first = !is_literal && m->folding.shift == 0; /* The observer uses a literal's ends. */
+    /* For a literal subject the ends are trimmed last, because the observer still needs them. */
+    bool trims_first = !is_literal && m->folding.shift == 0;
     if (trims_first)
         range = trim(m, filter, false, gone);
     range = (struct store_range){max_u64(range.first, earlier != NULL ? earlier->below : 0),
@@ -437,7 +439,7 @@ bool fold_cut(struct manifest *m, slice filter, uint64_t below, uint64_t from)
 
 /* ---- folding ---- */
 
-/* Release 0.3.0 recorded a cut only in the rows. */
+/* Adds the cuts that the segment's rows imply to the table. Release 0.3.0 recorded a cut only in the rows. */
 static bool recover_cuts(struct manifest *m, struct tier_segment *s)
 {
     const struct segment_index *x = s->index;
@@ -453,7 +455,8 @@ static bool recover_cuts(struct manifest *m, struct tier_segment *s)
     return true;
 }
 
-/* After a failure the ends are wider than they need be, which does no harm. */
+/* Folds the segment. Returns false on allocation failure. The ends are then wider than necessary, which does
+ * no harm. */
 static bool fold(struct manifest *m, struct tier_segment *s, size_t budget)
 {
     struct folding *f = &m->folding;

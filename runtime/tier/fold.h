@@ -1,15 +1,16 @@
 /* fold.h: segments without rows, which keep a manifest from growing with its subjects.
  *
  * A *folded* segment has only its totals in the manifest. Its subjects are in the summary in its object. Each
- * replica folds by itself, because folding changes no message's fate. Two tables stand in for the rows:
+ * replica folds by itself, because folding neither removes nor restores a message. Two tables stand in for
+ * the rows:
  *
  * The *cuts* are the purges and rollups with a filter. A message of a folded segment is live if
  * segment_may_have allows it and no cut covers it. A cut stays until no object holds a message that it hides.
  *
  * The *ends* say where a subject's folded messages lie. They need no counts, so expiry needs no download.
  * When the table exceeds its budget, it keeps half of the subjects, chosen by a hash. Those are *tracked*:
- * absence from the table shows that they have no folded message. They also serve to estimate the number of
- * all.
+ * absence from the table shows that they have no folded message. They also serve to estimate the total number
+ * of subjects.
  *
  * The functions do no I/O, and run on the manifest's thread. */
 #ifndef TIER_FOLD_H
@@ -19,8 +20,9 @@
 
 struct tier_ends {
     struct table_item item;
-    uint64_t first; /* a lower bound */
-    uint64_t last;  /* a live message, or with `unsure` an upper bound */
+    uint64_t first; /* A lower bound of the subject's first folded sequence. */
+    /* The sequence of the subject's last live folded message, or with `unsure` an upper bound of it. */
+    uint64_t last;
     bool unsure;
     uint8_t text[];
 };
@@ -34,7 +36,7 @@ bool fold_tracks(const struct manifest *, slice subject);
 struct tier_ends *fold_ends(const struct manifest *, slice subject);
 /* Returns the ends that follow `after`, the first for NULL, and NULL at the end. */
 struct tier_ends *fold_next_ends(const struct manifest *, const struct tier_ends *after);
-/* Sets the last sequence of unsure ends. 0 frees them. */
+/* Sets the exact last sequence of ends that were `unsure`. A `last` of 0 frees them. */
 void fold_settle(struct manifest *, struct tier_ends *, uint64_t last);
 /* Returns bounds of the folded messages that can match. The cost does not depend on the subjects. */
 struct store_range fold_bounds(const struct manifest *, slice filter);
@@ -53,17 +55,20 @@ bool fold_has_many_cuts(const struct manifest *);
 /* ---- for the manifest's other files ---- */
 
 void fold_free(struct folding *);
-/* These add a listed segment with these totals to the folded ones, or take it away. */
+/* fold_enter counts a segment of the manifest, with these totals, among the folded ones. fold_leave takes it
+ * out again. */
 void fold_enter(struct manifest *, struct tier_segment *, uint64_t msgs, uint64_t bytes);
 void fold_leave(struct manifest *, struct tier_segment *);
-/* These two need the segment's index. The second counts a message that has just been made dead. */
+/* fold_recount and fold_remove need the segment's index. fold_remove subtracts a message that has just been
+ * marked as removed. */
 void fold_recount(struct manifest *, struct tier_segment *);
 void fold_remove(struct manifest *, struct tier_segment *, const struct index_entry *);
 void fold_cut_front(struct manifest *, struct tier_segment *, uint64_t below);
-/* Records a filtered cut, and applies it to the folded segments. It has changed rows from sequence `from` on,
- * or none if that is 0. Returns whether it may have removed anything. */
+/* Records a filtered cut, and applies it to the folded segments. `from` is the first sequence at which the
+ * cut has changed rows, or 0 if it has changed none. Returns whether it may have removed anything. */
 bool fold_cut(struct manifest *, slice filter, uint64_t below, uint64_t from);
-/* Notes that a range has left the manifest. `subject` is that of all its messages, or empty. */
+/* Updates the ends after a range of messages has left the manifest. `subject` is that of all its messages, or
+ * empty. */
 void fold_doubt(struct manifest *, slice subject, struct store_range);
 void fold_encode(const struct manifest *, struct byte_buf *);
 /* Returns false on allocation failure, and sets `bad` for malformed bytes. */

@@ -58,7 +58,7 @@ bool frozen_take_lineage(struct frozen *f, const struct manifest *live)
     if (!manifest_reserve(m, live->garbage_count))
         return false;
     for (size_t i = 0; i < live->garbage_count; i++) {
-        if (live->garbage[i].since > f->of) /* The copy may have it as a segment. */
+        if (live->garbage[i].since > f->of) /* The copy may still have this object as a segment. */
             continue;
         m->garbage[m->garbage_count] = live->garbage[i];
         m->garbage[m->garbage_count++].since = min_u64(live->garbage[i].since, f->known);

@@ -13,9 +13,10 @@
 
 struct frozen {
     struct manifest manifest;
-    uint64_t of;    /* the version that was copied; its checkpoints release no later garbage */
-    uint64_t known; /* it names every live object that was announced up to this version */
-    bool is_news;   /* no checkpoint has its last segment */
+    /* The manifest version that was copied. A checkpoint of the copy releases no later garbage. */
+    uint64_t of;
+    uint64_t known; /* The copy names every live object that was announced up to this version. */
+    bool is_news;   /* No checkpoint has the copy's last segment yet. */
 };
 
 /* Returns NULL on allocation failure. */
@@ -26,7 +27,8 @@ void frozen_drop(struct frozen **frozen);
  * Drops the copy if the segment does not continue it, or on allocation failure. `budget` is that of
  * fold_next. */
 void frozen_add(struct frozen **, struct tier_object, uint64_t from, slice fields, size_t budget);
-/* Gives the copy the lineage of the live manifest, for a checkpoint. Returns false on allocation failure. */
+/* Prepares the copy for a checkpoint: gives it the live manifest's garbage, checkpoint and pending objects.
+ * Returns false on allocation failure. */
 bool frozen_take_lineage(struct frozen *, const struct manifest *live);
 
 #endif

@@ -1,16 +1,18 @@
 /* Deletes the objects that the manifest lists as garbage.
  *
  * An object is *released* by the first checkpoint without it, so only the writer that has won that link
- * deletes it. It goes a grace period later, and until then an older checkpoint can bring its messages back.
- * It is deleted a second time after BUCKET_LATE_NS, in case a put that was reported as failed has completed
- * since. Only then is it forgotten.
+ * deletes it. It is deleted a grace period later, and until then an older checkpoint can bring its messages
+ * back. It is deleted a second time after BUCKET_LATE_NS, in case a put that was reported as failed has
+ * completed since. Only then is it forgotten.
  *
  * An erase, a reclaim and a full bucket skip the grace period, but nothing skips the time in which the
  * original of a clone can object (claim.h). */
 #include "tier/tier_private.h"
 
 #define FORGET_TOGETHER (30 * NS_PER_SECOND)
-#define LOOK_AGAIN      (3 * NS_PER_SECOND) /* The bucket may fill, or a reload may shorten the grace period. */
+/* The interval between checks of the garbage. The bucket may fill, or a reload may shorten the grace
+ * period. */
+#define LOOK_AGAIN (3 * NS_PER_SECOND)
 
 enum { BATCH = 64, DELETIONS = 2 };
 
@@ -57,7 +59,8 @@ static void deletion_done(struct tier_job *job)
     free(d);
 }
 
-/* If not even a checkpoint fits into the bucket, segments without live messages go before their release. */
+/* Returns true if the object is to be deleted now. If not even a checkpoint fits into the bucket, segments
+ * without live messages are deleted before their release. */
 static bool is_due(const struct tier *t, const struct tier_garbage *g, bool is_full)
 {
     if (g->deletions > 0)
@@ -72,7 +75,7 @@ static bool is_due(const struct tier *t, const struct tier_garbage *g, bool is_f
            (t->view.trusts_wall && wrap_sub(t->view.wall, g->released) >= grace);
 }
 
-/* Checkpoints go first, so that nobody recovers one whose segments are going. */
+/* Checkpoints are deleted first, so that no recovery uses one whose segments are being deleted. */
 static void start_deletion(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
@@ -96,7 +99,8 @@ static void start_deletion(struct tier *t)
     tier_start_job(t, &d->job, false);
 }
 
-/* Returns whether it has proposed a record. */
+/* Proposes a record that drops the fully deleted objects from the manifest, or that closes a tier that is
+ * off. Returns whether it has proposed one. */
 static bool forget(struct tier *t)
 {
     const struct manifest *m = &t->manifest;

@@ -1,11 +1,11 @@
-/* A disk without replicas may lack messages that the bucket has: after damage, after a power cut with
- * sync_interval, or when a crash has interrupted a removal. The stream then evicts up to the newest
- * incomplete segment, so that the bucket serves them. Like any eviction, that first needs an inspection of
- * the objects, and reads of those segments wait for it. */
+/* The local store of a stream without replicas may lack messages that the bucket has: after damage, after a
+ * power cut with sync_interval, or when a crash has interrupted a removal. The stream then evicts up to the
+ * newest incomplete segment, so that the bucket serves them. Like any eviction, that first needs an
+ * inspection of the objects, and reads of those segments wait for it. */
 #include "tier/tier_private.h"
 
-/* Looks at the segments up to t->uncompared, and leaves that at the newest stale one, whose count tells
- * nothing yet. */
+/* Compares the segments up to t->uncompared with the local store. Leaves t->uncompared at the newest stale
+ * segment, whose count cannot be compared yet. */
 static void find_incomplete(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
@@ -32,7 +32,8 @@ enum store_rc tier_compare_disk(struct tier *t)
     find_incomplete(t);
     if (t->incomplete <= m->confirmed)
         return STORE_OK;
-    /* The leader's confirmation would take the lost end of the disk for removals. */
+    /* Confirm the segment without removals here. The leader's usual confirmation would mistake the lost end
+     * of the local store for removals. */
     struct byte_buf record = tier_record_begin(m, TIER_CONFIRM);
     buf_u8(&record, false);
     enum store_rc rc = record.failed ? STORE_NO_MEMORY : tier_apply(t, buf_view(&record));

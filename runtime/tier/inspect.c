@@ -1,5 +1,6 @@
-/* Checks that the objects of segments still exist, before an eviction or a take-over relies on them. An
- * upload may lie months back. The leader uploads a lost segment again if its disk has the messages. */
+/* Checks that the objects of segments still exist, before an eviction or a take-over relies on them. The
+ * upload may have happened months ago. The leader uploads a lost segment again if its disk has the
+ * messages. */
 #include "tier/tier_private.h"
 
 enum { BATCH = 32 };

@@ -12,7 +12,8 @@ static bool is_plain(uint8_t c)
     return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '-' || c == '_';
 }
 
-/* Writes other bytes as =XX. A long name ends in "==" and a digest, so different names stay different. */
+/* Writes a name and a slash, with bytes that are not plain as =XX. A long name is cut and ends in "==" and a
+ * digest, so different names stay different. */
 static char *put_name(char *out, slice name)
 {
     uint8_t digest[crypto_hash_sha256_BYTES];

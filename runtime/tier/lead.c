@@ -8,9 +8,10 @@
 
 enum {
     SEGMENT_SMALLEST = 4 << 10,
-    SMALL_UPLOAD = 1 << 20,      /* the size of the backlog starts one smaller upload a second at most */
-    CHECKPOINT_RATE = 512 << 10, /* bytes a second */
-    PROPOSAL_MAX = 23 << 20,     /* in base64, this still fits a Raft entry */
+    SMALL_UPLOAD = 1 << 20, /* A backlog below this size starts at most one upload a second. */
+    /* Checkpoints are spaced so that they upload at most so many bytes a second. */
+    CHECKPOINT_RATE = 512 << 10,
+    PROPOSAL_MAX = 23 << 20, /* The largest record. In base64 it still fits a Raft entry. */
     MERGE_COUNT = 8,
     MERGE_COUNT_MAX = 64,
     DOUBLE_BYTES = 2 * SEGMENT_BYTES + (4 << 20), /* two full segments */
@@ -35,7 +36,8 @@ void tier_propose(struct tier *t, struct byte_buf *record)
         tier_note(t, TIER_SAVING,
                   "a message or the manifest is too large to replicate; scale the stream to one replica");
     else if (rc == STORE_OK && t->view.replicated)
-        (void)t->options.propose(t->options.hooks.ctx, buf_view(record)); /* A refusal counts as a loss. */
+        /* A refused proposal is treated as a lost one, and is repeated. */
+        (void)t->options.propose(t->options.hooks.ctx, buf_view(record));
     else if (rc == STORE_OK)
         rc = tier_apply(t, buf_view(record));
     if (rc != STORE_OK)
@@ -52,7 +54,8 @@ static bool put_range(void *record, uint64_t first, uint64_t last)
     return true;
 }
 
-/* Since TIER_ADD, every removal has reached the segment too. The disk shows those that came before. */
+/* Proposes TIER_CONFIRM for the newest segment. Since TIER_ADD, every removal has reached the segment too.
+ * The gaps of the local store show the removals that came before. */
 static void confirm(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
@@ -68,7 +71,8 @@ static void confirm(struct tier *t)
     tier_propose(t, &record);
 }
 
-/* Without its object, a stale segment would never learn that removals have taken all its messages. */
+/* Returns true if the segment has no message left. That includes a lost segment whose messages have left the
+ * local store: without its object, a stale segment could never be recounted. */
 static bool is_empty(struct tier *t, const struct tier_segment *s)
 {
     return s->msgs == 0 || (s->lost && s->first > t->manifest.evicted &&
@@ -96,7 +100,8 @@ static int64_t age_of(const struct tier *t, int64_t ts)
 }
 
 /* Returns whether the stream has to free its disk early. The local limits of a server's streams may add up to
- * more than max_file_store. A tier without a local limit is only a copy. */
+ * more than max_file_store. A stream without a local limit keeps all messages on its disk, and never
+ * yields. */
 static bool must_yield(const struct tier *t)
 {
     int64_t limit = atomic_load(t->service->disk_limit);
@@ -257,7 +262,8 @@ static void start_upload(struct tier *t)
 
 /* ---- rewriting segments ---- */
 
-/* A segment that has lost only its oldest messages to a limit will soon go whole. */
+/* Returns true if the segment's object should be rewritten. One that has only lost its oldest messages to a
+ * limit is left alone, because it will soon be dropped whole. */
 static bool needs_rewrite(const struct tier *t, const struct tier_segment *s)
 {
     const struct store_limits *l = &t->limits;
@@ -348,7 +354,8 @@ static bool shows_purges(const struct manifest *m)
     return any;
 }
 
-/* A restart or a snapshot hides when the removals since the last checkpoint have happened. */
+/* Returns true if the manifest is torn (frozen.h). After a restart or a snapshot, it is unknown when the
+ * removals since the last checkpoint have happened, so they count as recent. */
 static bool is_torn(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
@@ -367,7 +374,8 @@ void tier_before_purge(struct tier *t)
         l->frozen = frozen_new(&t->manifest);
 }
 
-/* Only a checkpoint frees the space that uploads may be waiting for, or cancels the deletion by a copy. */
+/* Only a checkpoint frees the space that uploads may be waiting for, or cancels a deletion by a clone of the
+ * stream. */
 static bool checkpoint_cannot_wait(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
@@ -392,7 +400,7 @@ static void approach_checkpoint(struct tier *t, bool needed)
     tier_turn_in(t, NS_PER_SECOND);
 }
 
-/* New segments get a checkpoint soon. Removals, and uploads that follow each other, share one. */
+/* New segments get a checkpoint soon. Removals, and uploads that follow each other, share one checkpoint. */
 static void consider_checkpoint(struct tier *t, bool upload_is_due)
 {
     const struct manifest *m = &t->manifest;
@@ -434,7 +442,8 @@ static void choose_upload(struct tier *t)
     tier_note(t, TIER_UPLOADING, "the manifest is full, because the stream has too many segments");
 }
 
-/* The gaps of a replica that is being repaired are no deletions. */
+/* Returns false while the replica is being repaired, because its gaps may then be damage and not
+ * deletions. */
 static bool is_intact(struct tier *t)
 {
     struct store_damage damage = {0};

@@ -89,7 +89,8 @@ static void add_remote(struct manifest *m, struct tier_subject *subject, int64_t
         m->observer.changed(m->observer.ctx, subject, msgs, bytes, seq);
 }
 
-/* Every change of a listed row's counts passes here. `seq` is as in manifest_observer.changed. */
+/* Every change of the counts of a row in the manifest passes through here. `seq` is as in
+ * manifest_observer.changed. */
 static void set_counts(struct manifest *m, struct tier_segment *s, struct tier_row *row, uint32_t msgs,
                        uint32_t bytes, uint64_t seq)
 {
@@ -155,8 +156,8 @@ void segment_note_erase(struct tier_segment *s, uint64_t seq)
     s->erased = true;
 }
 
-/* Without the index, an erase also marks a segment whose object no longer has the message, as when the log is
- * replayed after a rewrite. */
+/* Returns true if the object really holds an erased message. Without the index, an erase also marks a segment
+ * whose object no longer has the message, as when the log is replayed after a rewrite. */
 static bool holds_erased(const struct tier_segment *s)
 {
     const struct segment_index *x = s->index;
@@ -387,8 +388,8 @@ void manifest_drop(struct manifest *m, size_t from, size_t to)
 
 /* ---- removals ---- */
 
-/* Removes the oldest messages through the index. The cost is their number, because a full stream does this in
- * every turn. */
+/* Removes the oldest messages through the index. The cost is proportional to their number, which matters
+ * because a full stream does this in every turn. */
 static void cut_front(struct manifest *m, struct tier_segment *s, uint64_t below)
 {
     const struct segment_index *x = s->index;

@@ -12,7 +12,9 @@
  *     split <= evicted <= confirmed <= uploaded
  *
  * A manifest does no I/O and belongs to one thread. Zeroed memory is an empty manifest. The decoders accept
- * any bytes, and allocate in proportion to their length. */
+ * any bytes, and allocate in proportion to their length.
+ *
+ * Tests: test_tier_manifest */
 #ifndef TIER_MANIFEST_H
 #define TIER_MANIFEST_H
 
@@ -21,7 +23,7 @@
 #include "tier/bucket.h"
 
 enum { TIER_PREFIX_MAX = 400, TIER_KEY_SIZE = 32, TIER_RECOVERIES_MAX = 1000000, TIER_RUN_MAX = 16 };
-/* A manifest travels in one Raft snapshot. No segment is added to one of this size. */
+/* A manifest travels in one Raft snapshot. No segment is added to a manifest of this size. */
 #define MANIFEST_SIZE_MAX ((size_t)20 << 20)
 
 /* Typical lengths in the encoding. */
@@ -35,10 +37,10 @@ struct tier_object {
 
 struct tier_subject {
     struct table_item item;
-    size_t rows;          /* that point here */
-    uint64_t remote_msgs; /* in segments up to the split */
-    uint64_t low, high;   /* bounds of its live sequences */
-    uint64_t pass;        /* `number` is valid in this pass of an encoder */
+    size_t rows;          /* The number of rows that point to this subject. */
+    uint64_t remote_msgs; /* The subject's messages in the segments up to the split. */
+    uint64_t low, high;   /* Bounds of the subject's live sequences. */
+    uint64_t pass;        /* The encoder's pass in which `number` was assigned. */
     uint32_t number;
     uint8_t text[];
 };
@@ -55,44 +57,48 @@ enum { SEGMENT_SEALED = 1, SEGMENT_AES = 2, SEGMENT_COMPRESSED = 4 };
 /* All that a reader needs to find, check and decrypt the index of a segment. */
 struct segment_layout {
     uint32_t index_at, index_len, index_crc;
-    uint32_t summary_len; /* The summary ends at the index. 0: there is none. */
+    /* The length of the summary, which ends where the index begins, or 0 if there is none. */
+    uint32_t summary_len;
     uint8_t flags;
-    uint8_t key[TIER_KEY_SIZE]; /* with SEGMENT_SEALED */
+    uint8_t key[TIER_KEY_SIZE]; /* The encryption key, if SEGMENT_SEALED is set. */
 };
 
 struct tier_segment {
     struct tier_object object;
     struct segment_layout layout;
-    uint64_t first, last;   /* the range that it covers */
+    uint64_t first, last;   /* The range of sequences that the segment covers. */
     int64_t newest_ts;      /* the highest timestamp in the object */
-    uint64_t written_bytes; /* of all messages in the object */
+    uint64_t written_bytes; /* The size of all messages in the object. */
     bool stale;
     bool erased;    /* the object holds a message that must leave the bucket */
     bool shortened; /* the object holds messages after `last` */
     bool hides;     /* the object may hold messages that a filtered cut has removed */
     bool folded;
-    uint32_t rows_size;    /* of its rows and their subjects, before it was folded */
+    /* The encoded size of the segment's rows and their subjects. Folding leaves it unchanged. */
+    uint32_t rows_size;
     struct tier_row *rows; /* sorted by subject */
     size_t row_count;
-    struct store_range *dead; /* ascending and disjoint */
+    struct store_range *dead; /* The ranges of deleted messages, ascending and disjoint. */
     size_t dead_count, dead_cap;
-    /* The sequences, as varints, for which `erased` is set. Empty: any dead range may be one. */
+    /* The sequences, as varints, because of which `erased` is set. If it is empty, any dead range may hold an
+     * erased message. */
     struct byte_buf erasures;
 
-    /* These follow from the rows, unless it is folded. */
+    /* The fields below are derived from the rows, unless the segment is folded. */
     uint64_t msgs, bytes;
     uint64_t oldest; /* the first live message, if there is one */
     int64_t oldest_ts;
     struct segment_index *index; /* borrowed; NULL if it is not in memory */
 
-    /* When this server, as the leader, last looked for the object, or 0; and whether that was absent. */
+    /* The time at which this server, as the leader, last looked for the object, or 0. `lost` is set if the
+     * object was absent. */
     int64_t inspected_at;
     bool lost;
 
     /* For probe.c. */
     uint32_t removals; /* changes whenever the folded segment may have lost a message */
     uint32_t probes;
-    bool doubts_summary; /* a download of it was damaged */
+    bool doubts_summary; /* A download of the summary was damaged. */
     struct fingerprints *fingerprints;
 };
 
@@ -104,10 +110,10 @@ struct tier_tally {
 /* An object that is no longer needed. */
 struct tier_garbage {
     struct tier_object object;
-    uint64_t since;           /* checkpoints of versions below this one may name it */
-    struct store_range range; /* a segment has no other sequences */
-    int64_t released;         /* the wall time of the first checkpoint without it, or 0 */
-    bool urgent;              /* it gets no grace period */
+    uint64_t since;           /* Checkpoints of versions below this one may name the object. */
+    struct store_range range; /* For a segment: a range that includes all its sequences. */
+    int64_t released;         /* The wall time of the first checkpoint without the object, or 0. */
+    bool urgent;              /* The object gets no grace period. */
     bool replaced;            /* its messages live on in another segment */
     /* The leader's progress, which is not encoded. */
     unsigned deletions;
@@ -117,54 +123,59 @@ struct tier_garbage {
 /* The functions may be NULL. */
 struct manifest_observer {
     void *ctx;
-    /* A subject's messages up to the split have changed. `seq` is set if exactly that message has gone. */
+    /* Called when a subject's messages up to the split have changed. `seq` is set if exactly that message was
+     * removed. */
     void (*changed)(void *ctx, const struct tier_subject *, int64_t msgs, int64_t bytes, uint64_t seq);
-    /* A record is about to free the segment. */
+    /* Called before a record frees the segment. */
     void (*dropped)(void *ctx, struct tier_segment *);
-    /* One message of a folded segment up to the split has gone. */
+    /* Called when one message of a folded segment up to the split was removed. */
     void (*removed)(void *ctx, slice subject, uint64_t seq, uint32_t size);
-    /* Returns true if it knows a folded segment's matches without a download. */
+    /* Sets the tally and returns true if the observer knows a folded segment's matches without a download. */
     bool (*knows)(void *ctx, struct tier_segment *, slice filter, struct tier_tally *);
 };
 
 /* Whether the stream may change the bucket. The values are stored. */
 enum tier_standing {
     TIER_WRITER,
-    TIER_READER,   /* it was recovered read-only */
-    TIER_COPY,     /* its files were copied from another place */
-    TIER_DISPUTED, /* another copy has continued its checkpoints while it ran */
+    TIER_READER,   /* The stream was recovered read-only. */
+    TIER_COPY,     /* The stream's files were copied from another place. */
+    TIER_DISPUTED, /* A clone has continued the stream's checkpoints while the stream ran. */
 };
 
-/* What stands in for the rows of the folded segments (fold.h). */
+/* The tables that replace the rows of the folded segments (fold.h). */
 struct folding {
     size_t segments;
     struct table ends;
     size_t ends_size;
-    unsigned shift; /* `ends` tracks one of 2^shift subjects */
+    unsigned shift; /* `ends` tracks one in every 2^shift subjects. */
     bool has_unsure;
     uint64_t floor;  /* ends below this sequence are obsolete */
-    char shape[128]; /* a filter that matches all their subjects */
+    char shape[128]; /* A filter that matches all subjects of the folded segments. */
     struct table cuts, wildcard_cuts;
     size_t cuts_size;
     struct tier_cut *spare;
 };
 
 struct manifest {
-    bool modern; /* false while release 0.3.0 must be able to read it */
+    bool modern; /* False while release 0.3.0 must be able to read the manifest. */
     enum tier_standing standing;
-    uint64_t owner;      /* the token of its history: at first 0, then that in the marker of its recovery */
+    /* The token of the stream's history: 0 at first, and after a recovery the token in its N.owner marker. */
+    uint64_t owner;
     uint64_t open_batch; /* so many sequences up to `uploaded` belong to an atomic batch that ends later */
     struct folding folding;
     uint64_t version;             /* counts the numbered records (record.h) */
-    char prefix[TIER_PREFIX_MAX]; /* of its keys; empty at version 0 */
-    uint32_t recoveries;          /* that have led to this stream; see tier_owner_key */
-    uint64_t borrowed;            /* the stream before the recovery may need the objects up to this version */
-    uint64_t uploaded;            /* segments hold all live messages up to here */
+    char prefix[TIER_PREFIX_MAX]; /* The prefix of the stream's keys. It is empty at version 0. */
+    /* The number of recoveries that have led to this stream. See tier_owner_key. */
+    uint32_t recoveries;
+    /* The stream from which this one was recovered may still need the objects up to this version. */
+    uint64_t borrowed;
+    uint64_t uploaded; /* The segments hold all live messages up to this sequence. */
     int64_t uploaded_ts;
-    uint64_t confirmed;         /* and up to here, no others */
+    uint64_t confirmed;         /* Up to this sequence, the segments also know of all removals. */
     uint64_t evicted;           /* the disks may drop the messages up to here */
     struct tier_object pending; /* the upload that has been announced */
-    unsigned pending_more;      /* and so many segments after it, with the following nonces */
+    /* The number of further announced segments, which have the following nonces. */
+    unsigned pending_more;
     struct tier_object checkpoint;
     uint64_t checkpoint_of; /* the version that the checkpoint holds */
     uint32_t checkpoint_digest;
@@ -179,8 +190,8 @@ struct manifest {
     uint64_t msgs, bytes;
     uint64_t remote_msgs, remote_bytes, remote_subjects;
     size_t stale_count;
-    size_t segments_size, rows_size; /* estimates of their lengths in the encoding */
-    uint64_t removals;               /* counts the changes that may have removed messages */
+    size_t segments_size, rows_size; /* Estimates of the encoded sizes of all segments and of all rows. */
+    uint64_t removals;               /* The number of changes that may have removed messages. */
     struct table subjects;
     uint64_t passes;
     struct manifest_observer observer;
@@ -231,27 +242,29 @@ uint32_t tier_message_size(size_t subject, size_t hdr, size_t data);
 struct tier_subject *manifest_intern(struct manifest *, slice subject);
 /* Frees a segment's rows, and changes no count. */
 void manifest_free_rows(struct manifest *, struct tier_segment *);
-/* Takes a listed segment's rows out of the counts of their subjects, and frees them. */
+/* Subtracts the rows of a segment in the manifest from the counts of their subjects, and frees them. */
 void manifest_retire_rows(struct manifest *, struct tier_segment *);
 void manifest_set_stale(struct manifest *, struct tier_segment *, bool stale);
 /* Frees a segment that is not in the list. It may be NULL. */
 void manifest_free_segment(struct manifest *, struct tier_segment *);
 /* Makes room for one more segment and so much more garbage. Returns false on allocation failure. */
 bool manifest_reserve(struct manifest *, size_t garbage);
-/* Takes over a segment whose range is free. This function and the next three need reserved room. */
+/* Inserts a segment whose range is free, and takes ownership of it. This function and the next three need
+ * room from manifest_reserve. */
 void manifest_insert(struct manifest *, struct tier_segment *);
 /* Turns the segments at the positions from..to-1 into garbage. */
 void manifest_drop(struct manifest *, size_t from, size_t to);
 /* Turns the object, if there is one, into garbage, and clears it. */
 void manifest_discard(struct manifest *, struct tier_object *, bool urgent);
-/* Does so with all announced objects, which are TIER_RUN_MAX at most. */
+/* Turns all announced objects into garbage. There are at most TIER_RUN_MAX. */
 void manifest_discard_pending(struct manifest *);
 /* Begins the history of the n-th recovery, whose versions are above those of all earlier ones. */
 void manifest_branch(struct manifest *, uint32_t recovery, uint64_t owner);
-/* Notes that a message must leave the bucket, if the object holds it. 0 stands for any deleted one. */
+/* Notes that the message `seq` must leave the bucket, if the segment's object holds it. A `seq` of 0 stands
+ * for any deleted message. */
 void segment_note_erase(struct tier_segment *, uint64_t seq);
-/* Marks the objects besides its live segment that may hold an erased message. Returns whether there is one.
- */
+/* Marks the objects that may hold an erased message, other than its live segment. Returns whether there is
+ * such an object. */
 bool manifest_erase_copies(struct manifest *, uint64_t seq);
 /* Raises the split to a sequence that no segment straddles. */
 void manifest_raise_split(struct manifest *, uint64_t split);

@@ -159,7 +159,7 @@ void manifest_encode(struct manifest *m, struct byte_buf *out)
 struct decoder {
     struct manifest *manifest;
     struct byte_reader *r;
-    struct byte_buf subjects; /* of slices */
+    struct byte_buf subjects; /* An array of slices: the subjects so far, by number. */
     bool may_be_folded;
 };
 
@@ -307,7 +307,8 @@ static struct tier_garbage take_garbage(const struct manifest *m, struct byte_re
 {
     struct tier_garbage g = {.object = take_object(r), .range = {0, STORE_SEQUENCE_MAX}};
     g.since = take_at_most(r, m->version);
-    g.urgent = g.replaced = true; /* The older formats do not say whether it holds an erased message. */
+    /* The older formats do not say whether the object holds an erased message. */
+    g.urgent = g.replaced = true;
     if (!m->modern)
         return g;
     g.range.first = take_at_most(r, STORE_SEQUENCE_MAX);

@@ -2,8 +2,8 @@
  *
  * A server of a cluster puts the marker midge.servers/ID once its bucket has passed the check of a start or a
  * reload. Every replica looks for the markers of its group when it opens and when the members change. It
- * reports one that is missing, and as the leader it evicts nothing meanwhile. The markers stay, so a member
- * that is down holds nothing up. An id is a Raft peer id: eight letters or digits.
+ * reports a marker that is missing, and as the leader it evicts nothing meanwhile. The markers stay, so a
+ * member that is down holds nothing up. An id is a Raft peer id: eight letters or digits.
  *
  * A second marker, ID.3, shows that the server reads version 3 of the manifest. A leader begins to use that
  * version once no member has only the first marker. */

@@ -3,7 +3,7 @@
 
 #define IDENTITY "identity"
 
-enum { FILE_SIZE = 16, IDENTITY_OF_0_3 = 24 /* bytes */ };
+enum { FILE_SIZE = 16, IDENTITY_OF_0_3 = 24 /* Both are file sizes in bytes. */ };
 
 static uint64_t mix(uint64_t sum, slice text)
 {
@@ -23,7 +23,7 @@ static void read_identity(struct tier_service *s)
     buf_free(&bytes);
 }
 
-/* After a failure the volume still shows the place. */
+/* A failure is tolerated, because the volume still identifies the place. */
 void place_keep_identity(struct tier_service *s)
 {
     char path[DISK_PATH_MAX];

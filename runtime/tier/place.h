@@ -1,8 +1,8 @@
 /* place.h: tells a stream's own files from a copy of them.
  *
  * The bucket cannot tell two copies apart while both have the newest checkpoint: the first to write would win
- * (claim.h). So the file tier.place, beside tier.db, records where that was written. A store is in the same
- * place if it has the same volume or the same location. The functions block on the disk; any thread. */
+ * (claim.h). So the file tier.place, beside tier.db, records where tier.db was written. A store is in the
+ * same place if it has the same volume or the same location. The functions block on the disk; any thread. */
 #ifndef TIER_PLACE_H
 #define TIER_PLACE_H
 
@@ -13,11 +13,14 @@
 struct tier_service;
 
 struct tier_place {
-    uint64_t volume; /* a hash of the volume's ID and of its file's inode, which a copy changes; 0: unknown */
-    uint64_t location; /* a hash of the host's name, the server's name, the store's path and: */
+    /* A hash of the volume's ID and of the inode of the file with that ID, which a copy changes. 0 if
+     * unknown. */
+    uint64_t volume;
+    uint64_t location; /* A hash of the host's name, the server's name, the store's path and `identity`. */
     /* The number in jetstream-tier/identity, which a copy of the directory `jetstream` lacks. */
     uint64_t identity;
-    bool is_new, is_upgraded; /* that file is not written yet, or release 0.3.0 has written it */
+    /* `is_new`: the identity file is not written yet. `is_upgraded`: release 0.3.0 has written it. */
+    bool is_new, is_upgraded;
 };
 
 /* [before the loops start] `volume_file` is the path of the file with the volume's ID. */
@@ -27,7 +30,7 @@ void place_keep_identity(struct tier_service *);
 
 enum place_finding {
     PLACE_RECORDED,
-    PLACE_OWN,     /* the file has to be written */
+    PLACE_OWN,     /* The directory is the stream's own, but tier.place has to be written. */
     PLACE_FOREIGN, /* the directory is a copy */
 };
 /* Compares the store's place with a recorded one. It does not block. */

@@ -1,7 +1,7 @@
 /* Finds the matches of a filter in folded segments (fold.h), from the cheapest source that knows them:
  *
  * 1. The ends of a tracked subject, or the segment's *fingerprints*, rule the segment out. Those are the
- * sorted hashes of its subjects. They are kept once single untracked subjects are asked for, as publishes do.
+ * sorted hashes of its subjects. They are kept once single untracked subjects are looked up, as publishes do.
  * 2. The filter's *tally* is in memory.
  * 3. The segment's index is in memory.
  * 4. Some pages of its summary are downloaded, or the index if it has no summary. */
@@ -12,14 +12,18 @@
 #define TALLIES_KEPT (60 * NS_PER_SECOND)
 #define SETTLE_APART (100 * TIER_MS)
 
-enum { TALLIES_MAX = 1 << 19, PROBES_TO_LEARN = 4, FOLDED_A_CALL = 1 << 20 /* bytes of rows */ };
+enum {
+    TALLIES_MAX = 1 << 19,
+    PROBES_TO_LEARN = 4,
+    FOLDED_A_CALL = 1 << 20 /* The bytes of rows that one call of tier_fold folds. */
+};
 
 struct fingerprints {
     size_t count;
     uint32_t at[];
 };
 
-/* A filter is known by two hashes with secret seeds. */
+/* The key of a cached tally: the segment's nonce, and two hashes of the filter with secret seeds. */
 struct tally_key {
     uint64_t nonce, filter[2];
 };
@@ -28,7 +32,7 @@ struct kept_tally {
     struct table_item item;
     struct tally_key key;
     struct tier_tally tally;
-    uint32_t removals; /* of the segment */
+    uint32_t removals; /* The segment's `removals` when the tally was made. */
     bool used;
 };
 
@@ -52,7 +56,8 @@ static bool wants_fingerprints(const struct tier *t, const struct tier_segment *
            ledger_used(room) < ledger_limit(room);
 }
 
-/* Takes the subjects from the index, or else from all pages of the summary. */
+/* Computes the segment's fingerprints, from `pages` (all pages of the summary) or, if that is NULL, from the
+ * index. */
 static void learn(struct tier *t, struct tier_segment *s, struct summary_cursor *pages)
 {
     struct byte_buf all = {0};
@@ -149,7 +154,7 @@ static enum store_rc visit_pages(const struct tier *t, const struct tier_segment
 enum store_rc probe_subjects(struct tier *t, struct tier_segment *s, struct store_filter f, probe_fn fn,
                              void *ctx)
 {
-    TURN_EXEMPT(); /* One segment bounds it. */
+    TURN_EXEMPT(); /* The size of one segment bounds the work. */
     struct summary_cursor *pages = NULL;
     bool whole = true, is_literal = f.count == 1 && !store_subject_has_wildcard(f.subjects[0]);
     bool learns = is_literal && s->probes >= PROBES_TO_LEARN && wants_fingerprints(t, s);
@@ -244,8 +249,10 @@ void probe_ahead(struct tier *t, size_t i, bool forward, struct store_filter f, 
             break;
         if (!s->folded || !probe_may_match(t, s, f))
             continue;
-        n += s->layout.summary_len > 0 ? 1 : PROBES_AHEAD / 2; /* An index is large. */
-        (void)probe_tally(t, s, f, &unused);                   /* The search asks again when it gets there. */
+        /* An index is large, so it counts as several downloads. */
+        n += s->layout.summary_len > 0 ? 1 : PROBES_AHEAD / 2;
+        /* The search requests the tally again when it gets there. */
+        (void)probe_tally(t, s, f, &unused);
     }
     t->stalled = stalled;
 }
@@ -273,7 +280,7 @@ enum store_rc probe_last(struct tier *t, slice filter, struct store_range range,
 
 void tier_fold(struct tier *t)
 {
-    TURN_EXEMPT(); /* One segment and FOLDED_A_CALL bound it. */
+    TURN_EXEMPT(); /* The size of one segment and FOLDED_A_CALL bound the work. */
     struct tier_segment *s = NULL;
     enum store_rc rc = STORE_OK;
     for (size_t size = 0; rc == STORE_OK && size < FOLDED_A_CALL;
@@ -287,7 +294,8 @@ void tier_fold(struct tier *t)
     t->fold_at = rc == STORE_EOF ? TIER_NEVER : t->view.now + (rc == STORE_OK ? TIER_MS : SETTLE_APART);
 }
 
-/* After the delete of a subject's last message, this function finds the one before. */
+/* Finds the exact last message of the subjects whose ends are unsure, as after the delete of a subject's last
+ * message. */
 static void settle_ends(struct tier *t)
 {
     struct manifest *m = &t->manifest;

@@ -31,7 +31,7 @@ static bool count_if_remote(void *ctx, slice text, struct subject_entry *e)
 
 void tier_state(struct store *s, struct store_state *st)
 {
-    TURN_EXEMPT(); /* The manifest and the local store must be read at one moment. */
+    TURN_EXEMPT(); /* The manifest and the local store must be read at the same instant. */
     struct tier *t = tier_of(s);
     const struct manifest *m = &t->manifest;
     store_state(t->local, st);
@@ -52,8 +52,9 @@ void tier_state(struct store *s, struct store_state *st)
     st->first = (*oldest)->oldest;
     st->first_ts = (*oldest)->oldest_ts;
     st->msgs += m->remote_msgs + lacking;
-    st->msgs = min_u64(st->msgs, st->last - st->first + 1); /* A stale count is too high. */
-    /* The eviction reports the lacking bytes later, so the quota would count them twice. */
+    st->msgs = min_u64(st->msgs, st->last - st->first + 1); /* The count of a stale segment is too high. */
+    /* `lacking_bytes` is left out: the eviction reports those bytes later, so the quota would count them
+     * twice. */
     st->bytes += m->remote_bytes;
     st->num_subjects += m->remote_subjects - t->shared_subjects;
     st->num_deleted = st->last - st->first + 1 - st->msgs;
@@ -61,7 +62,7 @@ void tier_state(struct store *s, struct store_state *st)
 
 uint64_t tier_folded_subjects(struct tier *t)
 {
-    TURN_EXEMPT(); /* The budget of the ends bounds it. */
+    TURN_EXEMPT(); /* The size limit of the table of ends bounds the work. */
     const struct manifest *m = &t->manifest;
     struct subject_index *local = local_index(t);
     uint64_t count = 0;
@@ -120,7 +121,8 @@ enum store_rc tier_tally(struct tier *t, struct tier_segment *s, struct store_fi
     return STORE_OK;
 }
 
-/* Without `exact` a stale segment counts as it is, and a folded one is left out. */
+/* Adds the remote matches from `from` on to *sum. Without `exact`, a stale segment adds its upper bounds, and
+ * a folded one is left out. */
 static enum store_rc tally_remote(struct tier *t, struct store_filter f, uint64_t from, bool exact,
                                   struct store_subject_state *sum)
 {
@@ -160,7 +162,8 @@ enum store_rc tier_filtered_state(struct store *s, slice filter, uint64_t from,
                : rc;
 }
 
-/* Looks only at the subject's first and last rows, because a publish may ask. */
+/* Returns the count and the ends of a subject's remote messages. It reads only the subject's first and last
+ * rows, because a publish may call it. */
 static struct store_subject_state remote_state(const struct manifest *m, struct tier_subject *subject)
 {
     const struct tier_row *first = NULL, *last = NULL;
@@ -199,7 +202,8 @@ static bool add_ends(const struct manifest *m, slice subject, struct store_subje
     return e->last >= st->last && (e->unsure || e->last > m->split);
 }
 
-/* The rows know the messages that the disk lacks, so a publish need not wait for their eviction. */
+/* Raises *last to the last match in the incomplete segments. Their rows know the messages that the local
+ * store lacks, so a publish need not wait for the eviction. */
 static enum store_rc raise_by_incomplete(const struct tier *t, slice filter, uint64_t *last)
 {
     const struct manifest *m = &t->manifest;
@@ -254,7 +258,7 @@ static bool put_merged(void *ctx, slice subject, struct subject_entry *local)
 
 struct subject_index *tier_index(struct store *s)
 {
-    TURN_EXEMPT(); /* The manifest and the local store must be read at one moment. */
+    TURN_EXEMPT(); /* The manifest and the local store must be read at the same instant. */
     struct tier *t = tier_of(s);
     struct subject_index *local = local_index(t);
     if (t->manifest.remote_msgs == 0 || local == NULL)
@@ -301,7 +305,7 @@ static bool visit_subject(void *ctx, slice subject, struct subject_entry *e)
     return v->fn(v->ctx, subject, &(struct store_subject_state){e->msgs, e->first, e->last});
 }
 
-/* The ends may be bounds. */
+/* The reported first and last sequences may be only bounds. */
 enum store_rc tier_subjects(struct store *s, slice filter, store_subject_fn fn, void *ctx)
 {
     struct subject_index *all;
@@ -313,8 +317,8 @@ enum store_rc tier_subjects(struct store *s, slice filter, store_subject_fn fn, 
 
 struct subject_list {
     struct tier *tier;
-    struct store_filter earlier; /* the filters whose matches it has already */
-    struct byte_buf entries;     /* each a subject and an upper bound of its last sequence */
+    struct store_filter earlier; /* The filters whose matches are in the list already. */
+    struct byte_buf entries;     /* Each entry is a subject and an upper bound of its last sequence. */
 };
 
 static bool list_subject(void *ctx, slice text, struct subject_entry *e)
@@ -352,10 +356,10 @@ static enum store_rc list_remote(struct tier *t, struct store_filter f, struct s
 
 struct lasts {
     uint64_t min_seq, max_seq;
-    size_t allowed;         /* 0: any number */
-    uint64_t all;           /* subjects that have a message up to max_seq */
-    uint64_t local;         /* local results from min_seq on */
-    struct byte_buf remote; /* the sequences of the remote ones, ascending in the end */
+    size_t allowed;         /* The most subjects that the result may have, or 0 for no limit. */
+    uint64_t all;           /* The number of subjects that have a message up to max_seq. */
+    uint64_t local;         /* The number of local results from min_seq on. */
+    struct byte_buf remote; /* The sequences of the remote results. find_lasts sorts them at its end. */
 };
 
 static size_t remote_count(const struct lasts *l)
@@ -450,7 +454,7 @@ static enum store_rc copy_of(struct tier *t, uint64_t seq, struct store_msg *m)
     return rc == STORE_OK ? tier_want_copy(t, hit.segment, hit.entry, m) : rc;
 }
 
-/* Asks for all the messages, so that their downloads overlap. */
+/* Requests all remote messages of the result, so that their downloads overlap. */
 static enum store_rc want_all(struct tier *t, const struct lasts *l)
 {
     struct store_msg m;
@@ -465,7 +469,7 @@ static enum store_rc want_all(struct tier *t, const struct lasts *l)
 enum store_rc tier_last_msgs(struct store *s, struct store_filter f, uint64_t min_seq, uint64_t max_seq,
                              size_t allowed, store_msg_fn fn, void *ctx, uint64_t *total)
 {
-    TURN_EXEMPT(); /* The manifest and the local store must be read at one moment. */
+    TURN_EXEMPT(); /* The manifest and the local store must be read at the same instant. */
     struct tier *t = tier_of(s);
     struct lasts l = {.min_seq = min_seq, .max_seq = max_seq, .allowed = allowed};
     struct store_msg m;
@@ -482,8 +486,8 @@ enum store_rc tier_last_msgs(struct store *s, struct store_filter f, uint64_t mi
 
 /* ---- pending messages ---- */
 
-/* The local count comes first, and stays right while it takes its steps. The remote one takes a single step.
- */
+/* The local count comes first, because it takes several steps and stays correct meanwhile. The remote count
+ * then takes a single step. */
 enum store_rc tier_pending(struct store *s, struct store_filter f, uint64_t from, bool last_per_subject,
                            size_t budget, struct store_cursor *c)
 {

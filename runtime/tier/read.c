@@ -59,7 +59,7 @@ static struct store_range intersection(struct store_range a, struct store_range 
     return (struct store_range){max_u64(a.first, b.first), min_u64(a.last, b.last)};
 }
 
-/* The summary spares the download of an index without a match. */
+/* Prepares the search in a folded segment. The summary spares the download of an index without a match. */
 static enum store_rc enter_folded(struct tier *t, struct tier_segment *s, struct store_filter f,
                                   struct store_range *range)
 {
@@ -308,12 +308,12 @@ enum store_rc tier_seq_from_time(struct store *store, int64_t ts, uint64_t *seq)
 /* ---- deleted sequences ---- */
 
 struct gap_walk {
-    uint64_t next; /* the sequences below have been reported or are live */
+    uint64_t next; /* All sequences below this one have been reported or are live. */
     store_range_fn fn;
     void *ctx;
 };
 
-/* Reports the gap before a run of live messages. Returns false if the caller has had enough. */
+/* Reports the gap before a run of live messages. Returns false if the callback has stopped the walk. */
 static bool pass_live(struct gap_walk *w, uint64_t first, uint64_t last)
 {
     bool go_on = first <= w->next || w->fn(w->ctx, w->next, first - 1);
@@ -321,7 +321,7 @@ static bool pass_live(struct gap_walk *w, uint64_t first, uint64_t last)
     return go_on;
 }
 
-/* Returns STORE_EOF if the caller has had enough. */
+/* Reports the gaps in a segment. Returns STORE_EOF if the callback has stopped the walk. */
 static enum store_rc pass_segment(struct tier *t, struct tier_segment *s, struct gap_walk *w)
 {
     if (!s->stale && s->msgs == s->last - s->oldest + 1)

@@ -2,7 +2,7 @@
  *
  * A *note* in the directory `deleted` lists the stream's directory, its prefix, its successor's marker and
  * its keys, each ended by a NUL. The note is written before the stream's files go, and takes effect once they
- * are gone. Among the keys stand the parts of the stream's claim (claim.h), each after a tag.
+ * are gone. Between the keys are the parts of the stream's claim (claim.h), each after a tag.
  *
  * The note's name shows its stage:
  *
@@ -10,8 +10,8 @@
  *     ID+TIME_  Its checkpoint has been missing since that time, so the deletion is not marked yet.
  *     ID+TIME~  The deletion has been marked since that time, and the original of a clone may still object.
  *     ID+TIME   Objects with erased messages are gone, and the others wait for the grace period from that
- * time. Then the claim is proved again. ID-TIME   Its objects are deleted. A second pass at that time catches
- * uploads that completed late. */
+ *               time. Then the claim is proved again.
+ *     ID-TIME   Its objects are deleted. A second pass at that time catches uploads that completed late. */
 #include "store/files.h"
 #include "tier/tier_private.h"
 
@@ -19,24 +19,25 @@
 #include <stdio.h>
 
 #define NOTE_MAX   (UINT64_C(1) << 30)
-#define NOTE_HEAD  3 /* texts before the keys */
+#define NOTE_HEAD  3 /* The number of texts before the keys. */
 #define RETRY      (5 * NS_PER_SECOND)
 #define RETRY_LONG (30 * NS_PER_SECOND)
-#define GIVE_UP    (NS_PER_SECOND * 3600 * 24 * 7) /* on a note whose checkpoint stays missing */
+/* How long a note whose checkpoint stays missing is retried, beyond the grace period. */
+#define GIVE_UP (NS_PER_SECOND * 3600 * 24 * 7)
 
 /* The values are stored. */
 enum tag {
-    TAG_TIP = '?',      /* the key of its checkpoint */
+    TAG_TIP = '?',      /* The key of the stream's checkpoint. */
     TAG_OWN = '+',      /* a nonce of tier_claim.own */
     TAG_OWNER = '@',    /* tier_claim.owner */
     TAG_URGENT = '!',   /* a key that gets no grace period */
     TAG_BORROWED = '<', /* the stream was recovered, and has not taken the objects over */
     TAG_SHARED = '#',   /* other replicas may have a note too */
     TAG_INTAKE = '*',   /* a restore has written the note */
-    TAG_VOLUME = '%',   /* this and the next: the place (place.h) where the note was written */
+    TAG_VOLUME = '%',   /* This tag and the next hold the place (place.h) where the note was written. */
     TAG_LOCATION = '&',
     TAG_PROVEN = '$',    /* the deletion has begun, so the checkpoint may be gone */
-    TAG_UNOPPOSED = '^', /* the server was known to be no clone of a running one */
+    TAG_UNOPPOSED = '^', /* The server was known not to be a clone of a running server. */
 };
 
 static bool note_path(const struct tier_service *s, const struct manifest *m, char dir[DISK_PATH_MAX],
@@ -132,7 +133,8 @@ enum store_rc reaper_note_intake(struct tier_service *s, const struct manifest *
     return write_note(s, m, dir, &(struct byte_buf){.ptr = text, .len = sizeof text});
 }
 
-/* The checkpoint comes first, so that nobody recovers a stream whose segments are going. */
+/* Appends the stream's keys and claim to a note. The checkpoint comes first, so that no recovery uses a
+ * stream whose segments are being deleted. */
 static void describe(const struct manifest *m, bool is_alone, struct byte_buf *note)
 {
     struct tier_claim claim = claim_of(m);
@@ -213,9 +215,10 @@ enum store_rc reaper_pardon(struct tier_service *s, const struct manifest *m)
     return rc == -ENOENT ? STORE_OK : files_rc(rc < 0 ? rc : disk_sync_dir(s->env->disk, dir));
 }
 
-/* ---- carrying them out ---- */
+/* ---- executing notes ---- */
 
-/* A deletion removes meta.inf first, and a crash may leave the other files. */
+/* Returns true if the stream with this prefix is no longer in `dir`. A deletion removes meta.inf first, and a
+ * crash may leave the other files. */
 static bool is_gone(struct tier_service *s, const char *dir, const char *prefix)
 {
     char path[DISK_PATH_MAX];
@@ -230,18 +233,18 @@ static bool is_gone(struct tier_service *s, const char *dir, const char *prefix)
     return gone;
 }
 
-/* One look at a note. */
+/* The state of one pass over a note. */
 struct reaping {
     struct tier_service *service;
-    const char *notes, *name; /* its directory and its file */
+    const char *notes, *name; /* The note's directory and file name. */
     char path[DISK_PATH_MAX];
-    char stage;     /* the character after the id */
+    char stage;     /* The character after the ID in the note's name. */
     bool has_begun; /* Some replica has deleted the checkpoint. */
     int64_t time, wall;
     struct byte_buf bytes;
     const char *dir;
     slice texts;
-    bool has[UINT8_MAX + 1]; /* by tag */
+    bool has[UINT8_MAX + 1]; /* Indexed by tag: whether the note has it. */
     uint64_t volume, location;
     struct tier_claim claim;
     uint64_t recorded; /* the version of the claim's tip before a proof advances it */
@@ -283,7 +286,8 @@ static bool parse(struct reaping *r)
     return true;
 }
 
-/* The first replica to delete takes away the checkpoint that the others look for, so it leaves a marker. */
+/* Proves the note's claim. The first replica to delete removes the checkpoint that the others look for, so
+ * its TOKEN.deleting marker counts as proof too. */
 static enum claim_verdict prove(struct reaping *r)
 {
     char key[BUCKET_KEY_MAX];
@@ -299,7 +303,7 @@ static enum claim_verdict prove(struct reaping *r)
     return r->has_begun ? CLAIM_HOLDS : v;
 }
 
-/* A full bucket needs the deletion more than the marker. */
+/* Puts a marker. A full bucket is no failure, because it needs the deletion more than the marker. */
 static bool mark(struct reaping *r, const char *key)
 {
     return service_put(r->service, key, SLICE_LIT("midge\n"), &r->error) || r->error.full;
@@ -310,8 +314,8 @@ static bool unmark(struct reaping *r, const char *key)
     return service_remove(r->service, key, &r->error);
 }
 
-/* These three mark a checkpoint as deleted, or take that back. The first leaves a marker of another replica
- * as it is, because that one may be sure. */
+/* These three mark a checkpoint as deleted, or remove the markers. mark_as_unsure leaves another replica's
+ * marker as it is, because that replica may be sure that it is no clone. */
 static bool mark_as_unsure(struct reaping *r, const char *deleted, const char *unsure)
 {
     bool found;
@@ -381,7 +385,7 @@ static bool delete_all(struct reaping *r)
            each_marker(r, unmark_both) && (r->stage != '-' || unmark(r, key));
 }
 
-/* This function and the following ones return how long to wait for the next look. */
+/* This function and the following ones return how long to wait until the note's next pass. */
 static int64_t drop_note(const struct reaping *r)
 {
     return disk_unlink(r->service->env->disk, r->path) == 0 ? TIER_NEVER : RETRY_LONG;
@@ -460,7 +464,7 @@ static int64_t run_note(struct tier_service *s, const char *dir, const char *nam
 {
     struct reaping r = {.service = s, .notes = dir, .name = name, .wall = env_wall_ns(s->env)};
     if (strchr(name, '.') != NULL || strlen(name) < TIER_ID_LEN || !files_path(r.path, dir, name))
-        return TIER_NEVER; /* It is a temporary file. */
+        return TIER_NEVER; /* The file is temporary, or is no note. */
     r.stage = name[TIER_ID_LEN];
     r.time = r.stage != '\0' ? strtoll(name + TIER_ID_LEN + 1, NULL, 10) : 0;
     int64_t grace = service_is_full(s) ? 0 : atomic_load(&s->grace);

@@ -1,6 +1,6 @@
-/* The two ways back from the bucket. A recovered stream adopts the manifest of a checkpoint, and downloads
- * nothing else. A stream whose tier is turned off recalls its messages, newest first, through the Raft log.
- */
+/* Recovery and recall, the two operations that bring a stream back from the bucket. A recovered stream adopts
+ * the manifest of a checkpoint, and downloads nothing else. A stream whose tier is turned off recalls its
+ * messages, newest first, through the Raft log. */
 #include "store/prepend.h"
 #include "tier/tier_private.h"
 
@@ -11,10 +11,11 @@ struct adoption {
     struct tier_origin origin;
     bool read_only;
     struct tier_claim claim;
-    struct byte_buf fields; /* of its record */
+    struct byte_buf fields; /* The fields of the TIER_ADOPT record. */
 };
 
-/* A recovery must not end within an atomic batch. */
+/* Removes the messages of an unfinished atomic batch from the manifest, because a recovery must not end
+ * within one. Returns false on allocation failure. */
 static bool drop_open_batch(struct manifest *m)
 {
     uint64_t first = m->uploaded - m->open_batch + 1;
@@ -30,7 +31,8 @@ static bool drop_open_batch(struct manifest *m)
     return true;
 }
 
-/* The checkpoint was encoded before its own upload was announced. */
+/* Turns the checkpoint's manifest into that of the recovered stream, and encodes it in a->fields. The
+ * checkpoint was encoded before its own upload was announced, so its name is filled in here. */
 static bool continue_after(struct adoption *a, struct checkpoint *c)
 {
     struct manifest *m = &c->manifest;
@@ -130,8 +132,8 @@ enum { RECALL_BYTES = 4 << 20 };
 
 /* The newest remote messages, in descending order. */
 struct recall {
-    uint64_t evicted; /* of the manifest, when it began */
-    uint64_t from;    /* it has all messages from here on */
+    uint64_t evicted; /* manifest.evicted when the gathering began. */
+    uint64_t from;    /* `messages` has all remote messages from this sequence on. */
     uint64_t bytes;
     struct byte_buf messages;
 };
@@ -183,7 +185,8 @@ const char *tier_recall_obstacle(const struct tier *t)
                : "cannot turn its tier off: " TIER_NO_ROOM_TEXT;
 }
 
-/* Without uploads, new messages would fill the disk for good. */
+/* While the recall has to wait, the tier stays on. Without uploads, new messages would fill the disk for
+ * good. */
 void tier_review_recall(struct tier *t, bool leads)
 {
     bool is_off = !t->settings.on || t->recall_waits;
@@ -195,7 +198,8 @@ void tier_review_recall(struct tier *t, bool leads)
     t->changes++;
     if (!waits)
         return;
-    t->troubles[TIER_SAVING].backoff = (struct backoff){0}; /* has_room may have reported the same. */
+    /* has_room may have reported the same obstacle. */
+    t->troubles[TIER_SAVING].backoff = (struct backoff){0};
     tier_log(t, 2, "%s", tier_recall_obstacle(t));
 }
 

@@ -185,8 +185,9 @@ static bool inherit_dead(struct tier_segment *s, struct tier_segment *const *old
     return ok && (next > s->last || segment_add_dead(s, (struct store_range){next, s->last}));
 }
 
-/* A cut takes a subject's oldest messages, so the first old row that is left says where the new one starts.
- * A folded segment has no rows, but then the manifest has the cuts themselves. */
+/* Applies the cuts of the old segments to a row of the new one. A cut takes a subject's oldest messages, so
+ * the first old row that still has messages says where the new row starts. A folded segment has no rows, but
+ * then the manifest has the cuts themselves. */
 static void inherit_cuts(const struct manifest *m, struct tier_row *row, struct tier_segment *const *old,
                          size_t count)
 {
@@ -254,7 +255,8 @@ static enum store_rc apply_replace(struct manifest *m, struct byte_reader *r)
     } else if (!inherit_removals(m, s, m->segments + from, to - from)) {
         rc = STORE_NO_MEMORY;
     } else {
-        for (size_t i = from; i < to; i++) /* Plain text gets no grace period. */
+        /* An unencrypted object that an encrypted one replaces gets no grace period. */
+        for (size_t i = from; i < to; i++)
             m->segments[i]->erased |= (s->layout.flags & ~m->segments[i]->layout.flags & SEGMENT_SEALED) != 0;
         manifest_drop(m, from, to);
         for (size_t i = 1; i <= to - from; i++)
@@ -266,7 +268,7 @@ static enum store_rc apply_replace(struct manifest *m, struct byte_reader *r)
     return rc;
 }
 
-/* ---- the rest ---- */
+/* ---- the other records ---- */
 
 static enum store_rc apply_drop(struct manifest *m, struct byte_reader *r)
 {
@@ -276,7 +278,7 @@ static enum store_rc apply_drop(struct manifest *m, struct byte_reader *r)
     for (size_t i = from; i < from + count; i++) {
         const struct tier_segment *s = m->segments[i];
         m->removals += s->msgs > 0;
-        if (s->msgs > 0) /* It is stale, or its object is lost. */
+        if (s->msgs > 0) /* The segment is stale, or its object is lost. */
             fold_doubt(m, SLICE_EMPTY, (struct store_range){s->first, s->last});
     }
     manifest_drop(m, from, from + count);
@@ -374,7 +376,7 @@ static void end_at(struct manifest *m, uint64_t last)
 static enum store_rc apply_retire(struct manifest *m, struct byte_reader *r)
 {
     m->modern |= reader_left(r) > 0;
-    if (!m->modern) /* Otherwise the checkpoint has to prove the right to delete. */
+    if (!m->modern) /* A modern manifest keeps its checkpoint, which has to prove the right to delete. */
         manifest_discard(m, &m->checkpoint, false);
     manifest_discard_pending(m);
     end_at(m, m->evicted);
@@ -398,7 +400,7 @@ enum store_rc tier_record_apply(struct manifest *m, struct tier_record record)
 {
     static const struct {
         enum store_rc (*apply)(struct manifest *, struct byte_reader *);
-        bool drops; /* any number of segments */
+        bool drops; /* The record can drop any number of segments. */
     } kinds[] = {
         [TIER_CUT] = {apply_cut, false},
         [TIER_DELETE] = {apply_delete, false},

@@ -1,8 +1,8 @@
-/* record.h: the changes of a manifest, as they stand in the Raft log and in tier.db.
+/* record.h: the changes of a manifest, as they are stored in the Raft log and in tier.db.
  *
  * A *numbered* record names the version that it changes, and raises it by one. A manifest that has passed
  * that version ignores the record, so a record may be replayed, and of two proposals for one version the
- * first wins. The two removals have no number, because repeating them does no harm.
+ * first wins. TIER_CUT and TIER_DELETE have no number, because repeating them does no harm.
  *
  * The functions do no I/O, and run on the manifest's thread. */
 #ifndef TIER_RECORD_H
@@ -16,8 +16,8 @@ enum tier_record_kind {
     TIER_DELETE,  /* seq, erase: removes one message */
     TIER_BEGIN,   /* prefix, nonce, is_checkpoint, more, modern: announces uploads, abandons earlier ones */
     TIER_ADD,     /* timestamp, segment, open_batch: the announced object holds the next messages */
-    TIER_CONFIRM, /* erased, ranges: these went while the last segment was being uploaded */
-    TIER_EVICT,   /* through: the disks may drop their copies */
+    TIER_CONFIRM, /* erased, ranges: these messages were removed while the last segment was being uploaded */
+    TIER_EVICT,   /* through: the local stores may drop the messages up to this sequence */
     TIER_REPLACE, /* segment: the announced object replaces the segments of its range */
     TIER_DROP,    /* position, count: these segments have no messages any more */
     TIER_CHECKPOINT, /* version, digest, time, keeps the previous one: the announced object is the checkpoint
@@ -43,7 +43,7 @@ struct byte_buf tier_record_begin(const struct manifest *, enum tier_record_kind
 /* Reads the head. Returns STORE_OK if the record is to be applied, STORE_OLD_UPDATE if the manifest has
  * passed it, and STORE_BAD_STATE if it is malformed or the manifest lacks an earlier record. */
 enum store_rc tier_record_open(const struct manifest *, slice bytes, struct tier_record *out);
-/* Takes the facts off the fields of a TIER_ADOPT. They may be empty. */
+/* Reads the facts (see tier_options.put_facts) from the front of a TIER_ADOPT's fields. They may be empty. */
 slice tier_record_facts(struct byte_reader *fields);
 /* Applies an opened record. Returns STORE_OK, STORE_BAD_STATE or STORE_NO_MEMORY. The split must not lie
  * inside the range of a TIER_REPLACE. */

@@ -9,12 +9,12 @@
 
 enum {
     RECORDS_KEPT = 256 << 10
-}; /* bytes by which the records may exceed the manifest before the file is rewritten */
+}; /* tier.db is rewritten when it exceeds twice the size of its manifest by this many bytes. */
 
 struct save_batch {
     struct tier_job job;
     struct byte_buf plain;
-    size_t at, written; /* in the file; `at` is 0 for a whole manifest */
+    size_t at, written; /* The batch's offset and size in tier.db. `at` is 0 for a whole manifest. */
     uint64_t generation;
     uint64_t local_mark, watermark_cap;
     struct record_counts counts;
@@ -81,8 +81,8 @@ static enum store_rc append_frame(struct disk *disk, const char *path, slice fra
     return files_rc(rc);
 }
 
-/* A manifest without tier.place would be a copy, and tier.place without tier.db a loss. So the first save
- * begins with an empty manifest. */
+/* Creates tier.db with an empty manifest unless it exists, before tier.place is written. A real manifest
+ * without tier.place would count as copied, and tier.place without tier.db as a lost manifest. */
 static enum store_rc ensure_file(struct tier *t, const char *path)
 {
     struct env *env = t->service->env;
@@ -99,7 +99,8 @@ static enum store_rc ensure_file(struct tier *t, const char *path)
     return rc;
 }
 
-/* A new stream's directory is durable only in the journal, which would create it again without this file. */
+/* Replaces tier.db. It first syncs the stream's directory: a new one is durable only in the journal, whose
+ * replay would create it again without this file. */
 static enum store_rc write_whole(struct tier *t, const char *path, slice frame, bool records_place)
 {
     struct disk *disk = t->service->env->disk;
@@ -111,7 +112,8 @@ static enum store_rc write_whole(struct tier *t, const char *path, slice frame, 
         rc = place_record(t->service, t->options.host.dir);
     if (rc == STORE_OK)
         rc = files_write(disk, path, frame, t->options.host.dir);
-    if (rc == STORE_OK) /* The manifest is saved anyway. tier_open tries again, and logs a failure. */
+    /* A failure is harmless, because the manifest is saved. tier_open tries again, and logs a failure. */
+    if (rc == STORE_OK)
         (void)tier_witness_create(disk, t->options.host.dir);
     return rc;
 }
@@ -166,7 +168,7 @@ static void fill_batch(struct tier *t, struct save_batch *b)
     v->batch = b;
 }
 
-/* The next batch holds the whole manifest, and so the changes of this one too. */
+/* Drops the current batch. The next batch holds the whole manifest, and so these changes too. */
 static void give_up_batch(struct tier_saving *v)
 {
     if (v->batch != NULL)

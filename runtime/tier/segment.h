@@ -18,11 +18,12 @@ enum {
     SEGMENT_CHUNK = 1 << 20,
     SEGMENT_PIECE = 32 << 10, /* a larger message is a piece of its own */
     CHUNK_PIECES_MAX = 2 * SEGMENT_CHUNK / SEGMENT_PIECE + 2,
-    SEGMENT_ROWS = 1 << 16, /* a new segment also ends with so many rows, or with rows of this size: */
+    /* A new segment also ends when it has so many rows, or rows of SEGMENT_ROWS_SIZE bytes. */
+    SEGMENT_ROWS = 1 << 16,
     SEGMENT_ROWS_SIZE = 8 << 20,
     SEGMENT_BYTES = 32 << 20, /* a segment ends with the message that reaches this size */
     SEGMENT_MSGS_MAX = 1 << 18,
-    SEGMENT_PART_MAX = 80 << 20, /* bounds the index, and all chunks together */
+    SEGMENT_PART_MAX = 80 << 20, /* The size limit of the index, and of all chunks together. */
     SEGMENT_TRAILER = 17,
 };
 
@@ -37,17 +38,20 @@ struct index_entry {
 
 struct index_subject {
     slice text;
-    uint32_t first;       /* its first entry, or UINT32_MAX */
-    struct tier_row *row; /* set by manifest_attach; NULL if none of its messages is live */
-    uint64_t cut;         /* likewise, in a folded segment: its messages below this sequence are gone */
+    uint32_t first; /* The subject's first entry, or UINT32_MAX. */
+    /* The subject's row, or NULL if none of its messages is live. manifest_attach sets it. */
+    struct tier_row *row;
+    /* In a folded segment, the subject's messages below this sequence are removed. manifest_attach sets
+     * it. */
+    uint64_t cut;
 };
 
 /* Where a part lies in its object. */
 struct segment_part {
     uint32_t at, len, crc;
-    uint32_t plain_len;     /* of a chunk or piece */
-    uint32_t first, end;    /* its entries */
-    uint32_t piece, pieces; /* the first piece in it, and their number */
+    uint32_t plain_len;     /* The plain size of a chunk or piece. */
+    uint32_t first, end;    /* The part holds the entries from `first` to before `end`. */
+    uint32_t piece, pieces; /* The number of the part's first piece, and how many pieces it has. */
 };
 
 struct segment_index {
@@ -72,11 +76,12 @@ bool segment_part_is_intact(struct segment_part, slice bytes);
 bool segment_open_pieces(const struct segment_layout *, const struct segment_part *, size_t count,
                          struct byte_buf *bytes);
 struct summary_keys segment_summary_keys(const struct segment_layout *);
-/* Decodes an index, likewise. The index takes over the buffer, and the caller frees the index in any case. */
+/* Decodes an index from its intact bytes. Returns false if they are malformed, or on allocation failure. The
+ * index takes over the buffer, and the caller frees the index in any case. */
 bool segment_open_index(const struct segment_layout *, struct byte_buf *bytes, struct segment_index *out);
 void index_free(struct segment_index *);
 
-/* Returns the position of the first entry at or after `seq`, or their number. */
+/* Returns the position of the first entry at or after `seq`, or the number of entries. */
 size_t index_position(const struct segment_index *, uint64_t seq);
 /* Returns the number of the entry's piece. */
 uint32_t index_piece(const struct segment_index *, const struct index_entry *);
@@ -96,7 +101,8 @@ static inline struct store_msg index_message(const struct segment_index *x, cons
     return (struct store_msg){e->seq, e->ts, x->subjects[e->subject].text, slice_make(body, e->hdr_len),
                               slice_make(body + e->hdr_len, e->data_len)};
 }
-/* These two need the segment's index. The second returns the entry of a live message, or NULL. */
+/* segment_has returns whether the entry's message is live. segment_entry returns the entry of a live message,
+ * or NULL. Both need the segment's index. */
 static inline bool segment_has(const struct tier_segment *s, const struct index_entry *e)
 {
     const struct index_subject *subject = &s->index->subjects[e->subject];
@@ -107,27 +113,29 @@ const struct index_entry *segment_entry(const struct tier_segment *, uint64_t se
 
 /* ---- segment_write.c ---- */
 
-/* Starts zeroed, but for a random scratch.subjects.seed. */
+/* Initialize it with zeros and a random scratch.subjects.seed. */
 struct segment_builder {
     struct byte_buf bodies, heads;
     struct manifest scratch; /* owns the subjects */
     uint64_t msgs, bytes;
-    struct store_range range; /* of the messages; the caller may widen it before segment_finish */
+    /* The sequences of the messages. The caller may widen the range before segment_finish. */
+    struct store_range range;
     int64_t last_ts;
-    size_t last_at, last_hdr_len; /* of the last message in `bodies` */
+    size_t last_at, last_hdr_len; /* The last message's offset in `bodies`, and the length of its headers. */
     /* The caller sets these, and the layout's flags and key, before segment_finish. */
     slice account, stream;
     struct segment_layout layout;
 };
 
-/* Copies a message, whose sequence is above those before. */
+/* Copies a message into the builder. Its sequence must be above those added before. */
 void segment_add(struct segment_builder *, const struct store_msg *);
 /* Returns whether a new segment of about so many bytes should take no more messages. */
 bool segment_is_full(const struct segment_builder *, uint64_t bytes);
 /* Returns how many sequences up to the last message belong to the same atomic batch as the next message. */
 uint64_t segment_open_batch(const struct segment_builder *, const struct store_msg *next);
-/* Makes the object of at least one message, and appends the segment as manifest_encode_segment does.
- * Completes the layout, and frees the builder's buffers. Returns false on allocation failure. */
+/* Encodes the object, which needs at least one message, and appends the segment to `description` as
+ * manifest_encode_segment does. Completes the layout, and frees the builder's buffers. Returns false on
+ * allocation failure. */
 bool segment_finish(struct segment_builder *, struct byte_buf *object, struct byte_buf *description);
 void segment_builder_free(struct segment_builder *);
 

@@ -79,10 +79,11 @@ static uint32_t size_of(const struct head *h)
     return tier_message_size(h->subject->item.key.len, h->hdr_len, h->data_len);
 }
 
-/* A segment with too wide a range gets no summary, and readers take its index. */
+/* A segment whose range is too wide gets no summary. Readers then use its index. */
 static bool make_summary(struct writer *w)
 {
-    static const uint8_t salt[SUMMARY_SALT_SIZE]; /* No other summary has the same key. */
+    /* A zero salt is safe, because no other summary has the same key. */
+    static const uint8_t salt[SUMMARY_SALT_SIZE];
     if (w->end[-1].seq - w->heads->seq >= SUMMARY_SPAN_MAX - 1)
         return true;
     struct summary_keys keys = segment_summary_keys(&w->builder->layout);
@@ -154,7 +155,8 @@ static slice put_part(struct writer *w, slice plain)
     return w->object->failed ? SLICE_EMPTY : slice_from(buf_view(w->object), at);
 }
 
-/* Lists what has been stored since an offset. Without flags the bodies become the object. */
+/* Appends to `list` the length, checksum and number of messages of the bytes stored since `from`. Without
+ * layout flags, `bodies` itself becomes the object. */
 static void list_part(const struct writer *w, struct byte_buf *list, size_t from, ptrdiff_t msgs)
 {
     const struct byte_buf *object = w->builder->layout.flags == 0 ? &w->builder->bodies : w->object;

@@ -8,7 +8,9 @@
 #define SPARE_KEPT  (2 * NS_PER_SECOND)
 #define CHECK_AGAIN (10 * NS_PER_SECOND)
 #define WATCH_AGAIN (20 * NS_PER_SECOND)
-#define FULL_FOR    (15 * NS_PER_SECOND) /* longer than the pause between two attempts of an upload */
+/* How long the bucket counts as full after a refused put. It is longer than the pause between two attempts of
+ * an upload. */
+#define FULL_FOR (15 * NS_PER_SECOND)
 
 enum {
     MEMORY_BYTES = 96 << 20,
@@ -18,7 +20,7 @@ enum {
     UPLOAD_BYTES = 4 * SEGMENT_BYTES
 };
 
-/* A reload replaces the bucket while jobs use it. */
+/* A bucket with a reference count, because a reload replaces the bucket while jobs use it. */
 struct shared_bucket {
     struct bucket *bucket;
     atomic_uint users;
@@ -180,7 +182,7 @@ bool service_find(struct tier_service *s, const char *key, bool *found, struct b
 
 /* ---- upkeep ---- */
 
-/* Sets *same to whether the object consists of its key. */
+/* Reads the test object, and sets *same to whether its content is its own key. */
 static bool read_check(struct tier_service *s, const char *key, bool *same, struct bucket_error *e)
 {
     struct byte_buf back = {0};
@@ -190,8 +192,9 @@ static bool read_check(struct tier_service *s, const char *key, bool *same, stru
     return ok;
 }
 
-/* Writes, reads and deletes a small object. Without the permission to list, S3 hides that a key is absent.
- * Each store has one key, so checks that cannot delete leave one object. */
+/* Tests the bucket: writes, reads and deletes a small object. It first looks the key up, because S3 hides
+ * that a key is absent without the permission to list. Each store uses one key, so checks that cannot delete
+ * leave only one object. */
 static bool try_bucket(struct tier_service *s, bool *has_conditions, struct bucket_error *e)
 {
     char key[BUCKET_KEY_MAX];
@@ -241,7 +244,8 @@ static int64_t check_bucket(struct tier_service *s)
     return ok ? TIER_NEVER : CHECK_AGAIN;
 }
 
-/* A follower makes no other request that would show a lost mount. */
+/* Checks that this server's marker still exists. A follower makes no other request that would reveal a lost
+ * mount. */
 static int64_t watch_bucket(struct tier_service *s)
 {
     struct bucket_error e = {0};

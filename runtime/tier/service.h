@@ -25,7 +25,7 @@ struct tier_service *tier_service_new(struct env *, struct log *, const char *st
 
 struct tier_service_settings {
     uint64_t cache_bytes;
-    size_t subject_bytes; /* of each manifest, for its rows and again for its ends (fold.h) */
+    size_t subject_bytes; /* The budget of each manifest for its rows, and again for its ends (fold.h). */
     int64_t grace;        /* how long an object stays after it has become garbage, in ns */
     bool read_only;
 };
@@ -57,7 +57,7 @@ struct tier_service_stats {
     bool configured;
     uint64_t requests, errors, uploaded_bytes, downloaded_bytes;
     uint64_t cache_bytes, cache_hits, cache_misses;
-    uint64_t remote_bytes;     /* of the open streams' messages that only the bucket has */
+    uint64_t remote_bytes;     /* The size of the open streams' messages that only the bucket has. */
     struct bucket_error check; /* why the bucket has failed its check; or empty */
 };
 void tier_service_stats(struct tier_service *, struct tier_service_stats *);

@@ -15,12 +15,12 @@
 
 struct disk_cache {
     struct table parts;
-    struct cached_part *oldest, *newest; /* by their last use */
+    struct cached_part *oldest, *newest; /* The ends of the list of parts, ordered by their last use. */
     _Atomic uint64_t bytes;
     uint64_t limit;
-    uint64_t disk_room;        /* what the free space of the file system allows */
-    uint64_t files;            /* numbers them */
-    struct byte_buf forgotten; /* nonces of objects whose parts are to go */
+    uint64_t disk_room;        /* The size that the free space of the file system allows the cache. */
+    uint64_t files;            /* The number of the last cache file that was created. */
+    struct byte_buf forgotten; /* The nonces of the objects whose parts are to be removed. */
     bool emptied;              /* the files of the previous run are gone */
     bool tidying;
 };
@@ -31,29 +31,30 @@ struct tier_service {
     struct store_keys keys;
     _Atomic int64_t *disk_used, *disk_limit;
     struct ledger memory;  /* bytes of indexes and chunks */
-    struct ledger loads;   /* in flight */
-    struct ledger uploads; /* bytes that streams may gather */
+    struct ledger loads;   /* The number of downloads in flight. */
+    struct ledger uploads; /* The bytes that streams have gathered for uploads. */
     _Atomic int64_t remote_bytes;
     atomic_bool stopped;
     _Atomic uint64_t member;    /* this server's id in its cluster, or 0 */
-    struct ledger jobs;         /* that wait for the bucket, besides the loads */
+    struct ledger jobs;         /* The number of jobs that use the bucket, other than the loads. */
     struct ledger fingerprints; /* bytes */
     _Atomic int64_t grace;
     atomic_size_t subject_bytes;
     atomic_bool read_only;
-    atomic_bool is_unusable;       /* see tier_service_is_unusable */
-    _Atomic int64_t full_until;    /* a put has found the bucket full, so garbage has no grace period */
-    _Atomic int64_t crowded_until; /* a stream has found `uploads` exhausted */
-    atomic_int flushes, intakes;   /* that are running */
+    atomic_bool is_unusable; /* see tier_service_is_unusable */
+    /* Until this time the bucket counts as full, and garbage has no grace period. */
+    _Atomic int64_t full_until;
+    _Atomic int64_t crowded_until; /* Until this time, a stream counts as waiting for room in `uploads`. */
+    atomic_int flushes, intakes;   /* The numbers of flushes and of restores in progress. */
     atomic_int escorts;            /* see struct tier_escort */
-    atomic_int tiers;              /* that are open */
+    atomic_int tiers;              /* The number of open tiers. */
     struct tier_place place;       /* its hashes are constant after the start */
 
-    pthread_mutex_t lock; /* for the rest; it never covers I/O */
+    pthread_mutex_t lock; /* Guards the fields below. It is never held during I/O. */
     struct shared_bucket *bucket;
     struct tier_service_stats stats;
     struct disk_cache cache;
-    struct byte_buf spare; /* of an upload, until: */
+    struct byte_buf spare; /* The buffer of the last upload, kept for reuse until `spare_until`. */
     int64_t spare_until;
     bool upkeep_runs;
     int64_t check_at, watch_at, reap_at;
@@ -91,7 +92,7 @@ void service_begin_segment(struct tier_service *, struct segment_builder *, uint
 
 /* Puts this server's markers, if it is in a cluster. */
 bool members_announce(struct tier_service *, struct bucket_error *);
-/* Checks that they are still there. */
+/* Checks that this server's marker is still there. */
 bool members_watch(struct tier_service *, struct bucket_error *);
 
 /* ---- disk_cache.c ---- */
@@ -110,13 +111,12 @@ void disk_cache_tidy(struct tier_service *);
 
 /* ---- reaper.c ---- */
 
-/* [job] Deletes the objects of condemned streams. Returns how long to wait for the next call, or TIER_NEVER.
- */
+/* [job] Deletes the objects of deleted streams. Returns how long to wait for the next call, or TIER_NEVER. */
 int64_t reaper_run(struct tier_service *);
 /* [job] Notes that the announced objects are to be deleted unless a stream in `dir` has them. The note waits
  * while `intakes` is above 0. */
 enum store_rc reaper_note_intake(struct tier_service *, const struct manifest *, const char *dir);
-/* Withdraws the condemnation of a stream whose deletion has not happened after all. It blocks. */
+/* Removes the deletion note of a stream that was not deleted after all. It blocks. */
 enum store_rc reaper_pardon(struct tier_service *, const struct manifest *);
 
 #endif

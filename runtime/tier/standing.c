@@ -1,19 +1,19 @@
-/* Whether the leader may change the bucket. It *audits* its claim (claim.h) when it begins to lead, after a
- * proof has failed, and every minute. While it writes nothing, most audits are *brief*, and look only for the
- * two markers of a clone. The commands take-over and skip are carried out here too. */
+/* Decides whether the leader may change the bucket. The leader *audits* its claim (claim.h) when it begins to
+ * lead, after a proof has failed, and every minute. While it writes nothing, most audits are *brief*, and
+ * look only for the two markers of a clone. The commands take-over and skip are carried out here too. */
 #include "tier/tier_private.h"
 
-#define AUDIT_PAUSE       (100 * TIER_MS) /* after a refusal */
+#define AUDIT_PAUSE       (100 * TIER_MS) /* The delay of the next audit after a refusal. */
 #define FULL_AUDIT_LATEST (3600 * NS_PER_SECOND)
 #define KEEPS_ALL         "keeps all objects in its tier, because " CLAIM_DISPUTE_TEXT
 
 struct audit {
     struct tier_job job;
     struct tier_claim claim;
-    uint64_t version; /* of the manifest */
+    uint64_t version; /* The manifest's version when the audit began. */
     struct tier_object checkpoint, pending;
     enum claim_verdict verdict;
-    bool is_marked; /* a copy has deleted the stream */
+    bool is_marked; /* A clone has marked the stream as deleted. */
     bool is_disputed;
     bool is_brief;
     /* For a skip. */
@@ -60,7 +60,7 @@ bool tier_heed(struct tier *t, enum claim_verdict verdict)
     return refused;
 }
 
-/* A history that begins here has no original. */
+/* A history that begins with this link cannot be a clone, so it need not wait for objections. */
 void tier_note_link(struct tier *t, const struct tier_claim *claim)
 {
     if (claim->tip.version == 0)
@@ -107,7 +107,7 @@ static void start(struct tier *t, struct tier_job job, const struct tier_segment
     tier_start_job(t, &a->job, false);
 }
 
-/* Frees the job, and returns a copy without the list of its claim. */
+/* Frees the job, and returns a copy of its audit without claim.own. */
 static struct audit finish(struct tier_job *job)
 {
     struct audit a = *(struct audit *)job;
@@ -162,7 +162,8 @@ static void proved(struct tier_job *job)
         return;
     if (a.job.ok || a.verdict > CLAIM_HOLDS) {
         l->proven = a.job.ok;
-        if (!a.job.ok && !l->refused) /* The log gets the refusal also after another failure. */
+        /* Resetting the count gets the refusal logged even after another failure. */
+        if (!a.job.ok && !l->refused)
             t->troubles[TIER_CLAIMING].backoff.failures = 0;
         l->refused = !a.job.ok;
     }
@@ -198,7 +199,7 @@ static void disputed(struct tier_job *job)
 }
 
 /* Returns true if the bucket has shown that the segment or its index is lost. A bucket without the checkpoint
- * may be the wrong one. */
+ * proves nothing, because it may be the wrong one. */
 static bool is_lost(struct tier_job *job)
 {
     struct audit *a = (struct audit *)job;
@@ -252,7 +253,7 @@ static void seized(struct tier_job *job)
 
 /* ---- steps ---- */
 
-/* A dispute goes through the log first, because a deposed leader also finds itself overtaken. */
+/* A dispute goes through the Raft log first, because a deposed leader also finds itself overtaken. */
 static void propose_standing(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
@@ -293,8 +294,9 @@ static void skip_lost(struct tier *t, const struct tier_segment *s)
     tier_propose(t, &record);
 }
 
-/* An outdated store may name segments that its successor has merged and deleted. It must not end that
- * history. A recovery has checked the remote ones already. */
+/* Returns true if the segments that a take-over relies on exist. An outdated store may name segments that its
+ * successor has merged and deleted, and must not end that successor's history. A recovery has checked the
+ * remote segments already. */
 static bool may_take_over(struct tier *t)
 {
     const struct manifest *m = &t->manifest;
@@ -344,7 +346,7 @@ bool tier_standing_step(struct tier *t)
         start(t, (struct tier_job){.work = prove, .done = proved}, NULL);
     if (!tier_is_writer(t))
         upload_abandon(t);
-    if (atomic_load(&t->service->read_only)) /* A reload may end that. */
+    if (atomic_load(&t->service->read_only)) /* A reload may end the read-only mode. */
         tier_turn_in(t, 5 * NS_PER_SECOND);
     return l->proven && tier_is_writer(t);
 }

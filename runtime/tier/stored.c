@@ -1,5 +1,6 @@
 /* A frame is "MTR1", the length of its body, the body's CRC-32C, the CRC-32C of those twelve bytes, and the
- * body. The body is a counted key file, which is empty without encryption, and the contents. */
+ * body. The body is a length-prefixed key file, which is empty without encryption, followed by the
+ * contents. */
 #include "tier/stored.h"
 
 #include "base/crc32c.h"
@@ -112,7 +113,8 @@ static enum store_rc replay(struct manifest *m, slice records)
     return rc;
 }
 
-/* Each frame is fsynced before the next is written, so a crash can tear only the last. */
+/* Returns true if no frame begins later in `rest`. Each frame is fsynced before the next is written, so a
+ * crash can tear only the last. */
 static bool is_torn_end(slice rest)
 {
     for (size_t at = 1; at < rest.len; at++) {
@@ -175,7 +177,7 @@ void checkpoint_encode(const struct checkpoint *c, struct manifest *m, struct by
     buf_counted(out, c->stream);
     buf_counted(out, c->config);
     buf_sv(out, c->time);
-    buf_u8(out, 0); /* No manifest begins with this byte. */
+    buf_u8(out, 0); /* This byte announces the facts. No manifest begins with it. */
     buf_counted(out, c->facts);
     manifest_encode(m, out);
 }

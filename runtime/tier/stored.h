@@ -31,7 +31,7 @@ enum store_rc tier_file_decode(const struct store_keys *, slice bytes, struct ma
 /* Returns STORE_OK if the directory has a file of that name, STORE_NOT_FOUND, or an error. It blocks. */
 enum store_rc tier_file_find(struct disk *, const char *dir, const char *name);
 /* Reads and decodes the tier.db of a directory, and blocks. Returns STORE_NOT_FOUND if there has never been
- * one. A tier.db precedes tier.place (place.h), so that file alone gives STORE_CORRUPT. */
+ * one. tier.db is written before tier.place (place.h), so tier.place alone gives STORE_CORRUPT. */
 enum store_rc tier_file_read(struct disk *, const struct store_keys *, const char *dir, struct manifest *,
                              bool *outdated);
 /* Creates TIER_WITNESS without an fsync, unless it exists. tier.db must be durable. */
@@ -43,7 +43,7 @@ struct checkpoint {
     int64_t time;
     slice facts; /* for tier_options.take_facts; may be empty */
     struct manifest manifest;
-    struct byte_buf bytes; /* of a decoded checkpoint; the slices point here */
+    struct byte_buf bytes; /* The plain bytes of a decoded checkpoint. The slices point here. */
 };
 
 /* Appends the contents of a checkpoint's frame. It takes the manifest from the second argument. */

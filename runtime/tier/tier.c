@@ -1,14 +1,16 @@
-/* The life of a tier, its turns and jobs, and its reports to the owner. */
+/* The lifecycle of a tier, its turns and jobs, and the changes that it reports to its owner. */
 #include "store/files.h"
 #include "tier/tier_private.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 
-#define RETRY_FIRST   (100 * TIER_MS)
-#define SLOT_AGAIN    (50 * TIER_MS)
-#define ROOM_AGAIN    (3 * NS_PER_SECOND)  /* No event marks that a recall fits the disk. */
-#define LAG_TOLERATED (60 * NS_PER_SECOND) /* beyond the upload interval */
+#define RETRY_FIRST (100 * TIER_MS)
+#define SLOT_AGAIN  (50 * TIER_MS)
+/* The interval at which a waiting recall is checked, because no event signals free disk space. */
+#define ROOM_AGAIN (3 * NS_PER_SECOND)
+/* How far uploads may lag beyond the upload interval before the status shows an error. */
+#define LAG_TOLERATED (60 * NS_PER_SECOND)
 
 enum { RETRY_DOUBLINGS = 5 };
 
@@ -71,7 +73,8 @@ static void submit(struct tier *t, struct tier_job *job, bool on_disk)
     }
 }
 
-/* Streams whose requests fail get half of the threads at most. */
+/* Submits queued jobs while job slots are free. A stream whose requests fail gets no slot once half of the
+ * slots are in use. */
 static void submit_queued(struct tier *t)
 {
     struct ledger *slots = &t->service->jobs;
@@ -244,7 +247,7 @@ void tier_observe(struct tier *t)
     tier_drop_merged(t);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 bool tier_is_stored(const struct tier_host *host)
 {
@@ -295,8 +298,9 @@ static bool has_plain_segment(const struct manifest *m)
     return i < m->count;
 }
 
-/* Creates the witness of a loaded manifest, or reports once that only the witness is left. A replica gets its
- * manifest back from its Raft snapshot and log. */
+/* Creates the witness file (TIER_WITNESS) if a manifest was loaded. If only the witness is left, logs the
+ * loss of the manifest and deletes the witness. A replica does not, because it gets its manifest back from
+ * its Raft snapshot and log. */
 static void review_witness(const struct tier *t)
 {
     char path[DISK_PATH_MAX];
@@ -411,7 +415,8 @@ static void end_flush(struct tier *t)
     t->flushes = t->escort.runs = false;
 }
 
-/* The leader may be stopping too, and needs a quorum for its last uploads. */
+/* Ends a stopping follower's wait once the leader has flushed, or has not changed the manifest for a second.
+ * The follower waits because the leader may be stopping too, and needs a quorum for its last uploads. */
 static void review_escort(struct tier *t)
 {
     const struct manifest *m = &t->manifest;

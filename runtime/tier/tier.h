@@ -3,14 +3,17 @@
  * A tier is a struct store that wraps the stream's file store, the *local* store. It differs from store.h in
  * these points:
  *
- * 1. Every read may return STORE_AGAIN, for as long as the bucket is away. No change does.
+ * 1. Every read may return STORE_AGAIN, for as long as the bucket is unreachable. No write or removal does.
  * 2. While the manifest has segments, the local store has no limits. The leader's turn enforces them by
  * records.
  * 3. A purge or delete reports the right count only after tier_prepare_purge or tier_prepare_remove. A purge
  * with `keep` needs that step to reach the bucket at all.
  * 4. store_encode_state and store_remove_range concern the local store alone, as catch-ups and repairs do.
  *
- * A tier belongs to the thread of its local store. Closing or destroying its store ends it. */
+ * A tier belongs to the thread of its local store. Closing or destroying its store ends it.
+ *
+ * Tests: test_tier_reads, test_tier_crashes, test_tier_recovery, test_tier_ownership, test_tier_space,
+ * test_tier_sim */
 #ifndef TIER_TIER_H
 #define TIER_TIER_H
 
@@ -28,17 +31,20 @@ struct tier_origin {
 struct tier_settings {
     bool on;             /* false: the tier brings its messages back to the disks */
     bool is_possible;    /* the stream has no feature that rules a tier out */
-    int64_t local_bytes; /* -1: no bound */
-    int64_t local_age;   /* ns; 0: no bound */
+    int64_t local_bytes; /* The most bytes that stay in the local store, or -1 for no limit. */
+    int64_t local_age;   /* The age in ns after which messages leave the local store, or 0 for no limit. */
     int64_t upload_interval;
     bool compress;
     bool take_over; /* a recovered stream may delete the objects of the old one */
     struct tier_origin origin;
     bool read_only; /* the recovery leaves the bucket as it is */
-    /* Commands. Each names what it applies to, so that it does nothing when it stays in the metadata. */
-    uint64_t seize;   /* tier_status.recoveries + 1: the stream takes its objects from every other writer */
-    uint64_t reclaim; /* tier_status.version: the garbage up to here has no grace period */
-    uint64_t skip;    /* a sequence whose segment is dropped if its object is lost */
+    /* Commands from the operator. Each names the state that it applies to, so it has no further effect if it
+     * stays in the stream's metadata. */
+    /* If it equals tier_status.recoveries + 1, the stream takes its objects from every other writer. */
+    uint64_t seize;
+    /* A value of tier_status.version. The garbage up to that version has no grace period. */
+    uint64_t reclaim;
+    uint64_t skip; /* a sequence whose segment is dropped if its object is lost */
 };
 
 /* Where a stream runs. `dir` must stay valid until the tier is opened. */
@@ -54,19 +60,19 @@ struct tier_options {
     slice account, stream; /* copied */
     int64_t created;
     struct tier_settings settings;
-    struct store_limits limits; /* that the local store has */
+    struct store_limits limits; /* The limits that the local store has. */
     bool replicated;
     /* `changed`, `progress`, `ready` and `log` are required. The first two must cause a turn, as `ready`
      * does. */
     struct store_hooks hooks;
-    /* These get hooks.ctx. The first asks for a turn. The second proposes a record to the Raft log, or
-     * returns false. The third appends the stream's configuration as JSON. */
+    /* These callbacks get hooks.ctx. `wake` requests a turn. `propose` proposes a record to the Raft log, or
+     * returns false. `put_config` appends the stream's configuration as JSON. */
     void (*wake)(void *ctx);
     bool (*propose)(void *ctx, slice record);
     void (*put_config)(void *ctx, struct byte_buf *);
-    /* The first appends what a checkpoint that ends at `last` should know besides its messages. The second
-     * gives those bytes, or none, to each replica of a recovered stream, and returns false on allocation
-     * failure. */
+    /* `put_facts` appends the stream's extra state (its facts) for a checkpoint that ends at `last`.
+     * `take_facts` gives those bytes, which may be empty, to each replica of a recovered stream, and returns
+     * false on allocation failure. */
     void (*put_facts)(void *ctx, uint64_t last, struct byte_buf *);
     bool (*take_facts)(void *ctx, slice facts);
 };
@@ -87,15 +93,15 @@ enum store_rc tier_roll_back(struct tier *);
 /* Returns false while tier.db may lack a removal that the messages through sequence `seq` have caused. */
 bool tier_has_saved_rollup(const struct tier *, uint64_t seq);
 
-/* The stream in one turn. */
+/* The stream's state, as the tier gets it for one turn. */
 struct tier_view {
-    int64_t now, wall; /* of the monotonic clock and of the stream's wall clock */
+    int64_t now, wall; /* The present time on the monotonic clock and on the stream's wall clock. */
     bool replicated;
     bool leads;
     bool busy;     /* a removal is between two of its steps */
     bool outdated; /* this server may have missed an update of the stream */
     bool trusts_wall;
-    uint64_t visible; /* later messages could still be rolled back */
+    uint64_t visible; /* The last sequence that readers may see. Later messages could still be rolled back. */
 };
 /* Does the work that is due. Returns the monotonic time for the next call, or INT64_MAX. */
 int64_t tier_turn(struct tier *, const struct tier_view *);
@@ -104,14 +110,15 @@ void tier_step_down(struct tier *);
 /* Makes a leader upload its present messages and a checkpoint at once, unless that fails. A follower gives
  * its leader time for that. The tier may be NULL. */
 void tier_flush(struct tier *);
-/* Asks for a turn if the server's disk is nearly full and this stream could free some of it. Other streams
+/* Requests a turn if the server's disk is nearly full and this stream could free some of it. Other streams
  * fill the disk without causing a turn, so call it about once a second. The tier may be NULL. */
 void tier_watch_disk(struct tier *);
 /* Returns whether the local store enforces the limits. */
 bool tier_limits_are_local(const struct tier *);
 /* Returns whether the stream still waits for the checkpoint of its origin. Reads wait meanwhile. */
 bool tier_is_recovering(const struct tier *);
-/* The same for any store. Its state and its subjects lack the recovered messages meanwhile. */
+/* Works like tier_is_recovering for any store. During a recovery, the store's state and subjects lack the
+ * recovered messages. */
 bool tier_store_is_recovering(struct store *);
 /* Returns true from the start of a recovery until its take-over. */
 bool tier_is_borrowed(const struct tier *);
@@ -119,7 +126,7 @@ bool tier_is_borrowed(const struct tier *);
 /* ---- requests ---- */
 
 /* These load the indexes that the removal needs for its count. They return STORE_OK, an error, or STORE_AGAIN
- * as a read does. The first also replaces *keep by the equivalent *below. */
+ * as a read does. tier_prepare_purge also replaces *keep by the equivalent *below. */
 enum store_rc tier_prepare_purge(struct tier *, slice filter, uint64_t *below, uint64_t *keep);
 enum store_rc tier_prepare_remove(struct tier *, uint64_t seq);
 /* Returns true if the read that has just returned STORE_AGAIN waits for an object that has been unreadable
@@ -131,8 +138,8 @@ bool tier_store_is_away(struct store *);
 /* Returns whether the store is a tier that needs downloads to answer for some subjects. store_subject_state
  * and store_filtered_state then return STORE_UNAVAILABLE for those. */
 bool tier_store_is_folded(struct store *);
-/* Sets the sequence of the filter's last match, or 0. If that takes a download, it returns STORE_AGAIN with
- * `may_wait` while the bucket works, and otherwise STORE_UNAVAILABLE. */
+/* Sets *last to the sequence of the filter's last match, or 0. If that takes a download, it returns
+ * STORE_AGAIN if `may_wait` is set and the bucket works, and otherwise STORE_UNAVAILABLE. */
 enum store_rc tier_last_of(struct tier *, slice filter, bool may_wait, uint64_t *last);
 /* Returns the number of subjects that store_state leaves out, which is an estimate if there are very many. */
 uint64_t tier_folded_subjects(struct tier *);
@@ -146,7 +153,8 @@ void tier_encode(struct tier *, struct byte_buf *);
 /* Takes the manifest of a snapshot whose local messages begin at `first`. Blocks until that is durable.
  * Returns STORE_OLD_UPDATE, and changes nothing, if this replica's manifest is newer. */
 enum store_rc tier_install(struct tier *, slice manifest, uint64_t first);
-/* Makes reads wait, or go on. A catch-up leaves out messages that only later records put in the manifest. */
+/* Holds reads back, or releases them. That is needed because a catch-up leaves out messages that only later
+ * records put in the manifest. */
 void tier_hold_reads(struct tier *, bool hold);
 /* Returns the first sequence that every replica must have on its disk. */
 uint64_t tier_first_local(const struct tier *);
@@ -157,17 +165,18 @@ struct tier_status {
     const char *state;  /* "on", "recovering", "recalling" or "off" */
     const char *prefix; /* empty before the first upload */
     uint64_t segments, object_bytes, manifest_bytes, garbage;
-    uint64_t retained;            /* garbage that is not deleted yet; during a reclaim, only its part */
+    /* The number of garbage objects that are not deleted yet. During a reclaim, only those that it covers. */
+    uint64_t retained;
     uint64_t version, recoveries; /* of the manifest */
     bool read_only;
     uint64_t local_bytes, remote_bytes, remote_msgs;
     uint64_t uploaded;      /* the last sequence in the bucket */
     bool checkpointed;      /* a recovery would find all segments, removals and updates */
-    bool borrowed;          /* it was recovered, and has not taken the objects over */
+    bool borrowed;          /* The stream was recovered, and has not taken the objects over. */
     uint64_t pending_bytes; /* not uploaded yet */
     int64_t lag;            /* on the leader: the age of the oldest message that is not uploaded, in ns */
     uint64_t cache_hits, cache_misses, errors; /* since the stream was opened */
-    const char *error;                         /* the present trouble, or NULL */
+    const char *error;                         /* The present error, or NULL. */
 };
 /* The texts are valid until the next call of the tier. The cost is proportional to the number of segments. */
 void tier_status(struct tier *, struct tier_status *);

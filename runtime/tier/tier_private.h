@@ -27,7 +27,7 @@
 
 /* A request fails when an object has been unreadable for so long. */
 #define TIER_STALL_NS (3 * NS_PER_SECOND)
-/* The leader takes a proposal for lost after so long. */
+/* The leader treats a proposal as lost if it has not been applied within this time. */
 #define TIER_PROPOSAL_NS (3 * NS_PER_SECOND)
 
 /* Failures in a row. Zeroed after a success. */
@@ -57,8 +57,8 @@ struct tier_job {
     bool (*work)(struct tier_job *);
     void (*done)(struct tier_job *);
     struct tier *tier;
-    struct ledger *slots;  /* of which it holds one, or NULL */
-    struct tier_job *next; /* while it waits for one */
+    struct ledger *slots;  /* The quota of job slots from which this job holds one, or NULL. */
+    struct tier_job *next; /* The next job in the queue of jobs that wait for a slot. */
     bool ok;
     struct bucket_error error;
 };
@@ -69,51 +69,60 @@ struct record_counts {
 };
 
 struct tier_saving {
-    struct byte_buf records; /* that no batch has taken */
-    uint64_t watermark_cap;  /* the watermark before the first removal among them, or UINT64_MAX */
+    struct byte_buf records; /* The records that no save batch has taken yet. */
+    uint64_t watermark_cap;  /* The durable watermark before the first removal in `records`, or UINT64_MAX. */
     int64_t due;
     struct save_batch *batch;
     struct record_counts made, saved;
     uint64_t saved_version, saved_evicted;
-    uint64_t saved_last;    /* the stream's last sequence when the last saved batch was filled */
-    size_t size, base_size; /* of the file and its first frame; 0: it must be written whole */
+    uint64_t saved_last; /* the stream's last sequence when the last saved batch was filled */
+    /* The sizes of tier.db and of its first frame. 0 means that the file must be written whole. */
+    size_t size, base_size;
     bool rolled_back;
-    pthread_mutex_t lock; /* covers the writes, and the next members */
-    uint64_t generation;  /* a batch of an earlier one writes nothing */
+    pthread_mutex_t lock; /* Protects the writes to the file, and the members below. */
+    uint64_t generation;  /* A batch of an earlier generation writes nothing. */
     bool has_directory;   /* the name of the stream's directory is durable */
 };
 
-/* Zeroed at a change of leader. */
+/* The state that only the leader keeps. It is zeroed at a change of leader. */
 struct tier_leading {
-    uint64_t proposed_on; /* a numbered record for this version is in flight, until: */
+    /* The manifest version for which a numbered record is in flight. The proposal expires at
+     * proposed_until. */
+    uint64_t proposed_on;
     int64_t proposed_until;
-    uint64_t trimmed_below;           /* likewise, a cut */
-    uint64_t excess_below, excess_of; /* a cut that waits until the message which causes it is durable */
+    /* The bound of the cut that is in flight. The proposal expires at trimmed_until. */
+    uint64_t trimmed_below;
+    /* The bound of a deferred cut, and the sequence of the message that causes it and must be durable
+     * first. */
+    uint64_t excess_below, excess_of;
     int64_t trimmed_until, aged_at;
-    struct upload *upload; /* the oldest of its run */
+    struct upload *upload; /* The oldest upload of the current run, or NULL. */
     int64_t small_upload_at, checkpoint_at, rewrite_at, reviewed_at;
     uint64_t reviewed, checkpointed; /* tier.changes when the segments were examined, and at the checkpoint */
     uint64_t
         noted_last; /* the last sequence that has counted as a change, although nothing was left to upload */
-    struct frozen *frozen; /* or NULL */
-    bool knows_purges;     /* tier.purged_after also covers those from before this server started */
+    struct frozen *frozen; /* The frozen clone of the manifest (frozen.h), or NULL. */
+    bool knows_purges;     /* tier.purged_after also covers the purges from before this server started. */
     uint64_t review_from;  /* the sequence after the last rewrite that could not read its segments */
     bool rewrote;          /* the last segment that was uploaded replaced others */
     bool no_erase;         /* nothing was erased since the last run of uploads began */
     uint64_t waiting_seq;  /* the first message that is not uploaded, or 0 */
     int64_t waiting_since; /* on the monotonic clock */
-    uint64_t collected;    /* the checkpoint at the last look at the garbage; the next look is at: */
+    /* The checkpoint at the last scan of the garbage list. The next scan is at collect_at. */
+    uint64_t collected;
     int64_t collect_at;
     struct recall *recall;
-    uint64_t full_size; /* of the last segment if its messages or subjects have ended it, and otherwise 0 */
-    bool checkpoint_is_stuck; /* its put has found the bucket full */
+    /* The size of the last segment if it reached the limit on messages or subjects, and otherwise 0. */
+    uint64_t full_size;
+    bool checkpoint_is_stuck; /* The put of the last checkpoint failed because the bucket is full. */
     /* For the choice of the checkpoints that stay for the grace period. */
     uint64_t checkpoint_msgs, checkpoint_requests, checkpoint_last;
-    uint64_t kept_through; /* the last sequence of the newest one that stays */
+    uint64_t kept_through; /* The last sequence of the newest checkpoint that is kept. */
     int64_t keep_at, keep_large_at;
     /* standing.c */
-    bool proven, refused;       /* by the last audit */
-    int64_t proven_since;       /* the first audit that has succeeded, or 0 */
+    /* The last audit has proven, or refused, this stream's claim to write to the bucket. */
+    bool proven, refused;
+    int64_t proven_since;       /* The time of the first successful audit, or 0. */
     bool disputes, is_disputed; /* another copy has overtaken this one, or the reverse */
     bool revives;               /* a new checkpoint has to cancel the deletion by a copy */
     int64_t audit_at, full_audit_at;
@@ -129,11 +138,11 @@ struct tier_members {
     bool checking, share_bucket, are_modern;
 };
 
-/* A follower that stops stays for as long as its leader keeps changing the manifest. */
+/* The state of a stopping follower, which stays up for as long as its leader keeps changing the manifest. */
 struct tier_escort {
     bool runs;
-    uint64_t version; /* of the manifest in the last turn */
-    int64_t until;    /* 0 before the first turn */
+    uint64_t version; /* The version of the manifest in the last turn. */
+    int64_t until;    /* The deadline of the wait, or 0 before the first turn. */
 };
 
 struct tier {
@@ -146,7 +155,7 @@ struct tier {
      * meanwhile. */
     bool recall_waits;
     struct manifest manifest;
-    uint64_t changes;      /* counts what may outdate the checkpoint, from 1 */
+    uint64_t changes;      /* Counts the changes that may outdate the checkpoint, starting at 1. */
     uint64_t purged_after; /* the manifest is torn (frozen.h) until it has the messages up to here */
     struct store_limits limits;
     bool limits_are_local;
@@ -154,25 +163,29 @@ struct tier {
     int64_t due;
     unsigned jobs;
     bool closed, held, stalled, deleting, adopting, auditing, inspecting;
-    struct tier_job *queued; /* oldest first */
+    struct tier_job *queued; /* The jobs that wait for a slot, oldest first. */
     uint64_t requests;       /* counts the clients' removals and updates */
     enum place_finding place;
-    /* From then on a running original would have objected to this process (claim.h). 0: it has linked no
-     * checkpoint yet. */
+    /* The time by which a running original of a cloned stream would have objected to this process (claim.h).
+     * It is 0 until this process has linked a checkpoint. */
     int64_t unopposed_at;
-    uint64_t loaded_version; /* of the manifest in tier.db at the start */
+    uint64_t loaded_version; /* The version of the manifest in tier.db when the tier was opened. */
     uint64_t uncompared;     /* the disk may lack messages of the segments up to this sequence */
-    uint64_t incomplete;     /* the end of the newest segment of which it does lack some, or 0 */
+    /* The last sequence of the newest segment of which the disk lacks messages, or 0. */
+    uint64_t incomplete;
     bool flushes;
     uint64_t flush_through;
     struct tier_escort escort;
 
-    bool muted; /* messages move between the disk and the bucket, which the owner must not notice */
+    /* Suppresses change reports to the owner while messages move between the disk and the bucket. */
+    bool muted;
     uint64_t reported_msgs, reported_bytes, reported_remote;
     uint64_t local_subjects;
-    uint64_t shared_subjects; /* that are both local and remote, if: */
+    /* The number of subjects with both local and remote messages. It is valid only if shared_known is set. */
+    uint64_t shared_subjects;
     bool shared_known;
-    struct subject_index *merged; /* of all subjects; built when a listing needs it, or NULL */
+    /* The index of local and remote subjects together, or NULL. It is built when a listing needs it. */
+    struct subject_index *merged;
 
     uint64_t reports; /* counts the changes of the messages */
     struct census *censuses;
@@ -227,8 +240,8 @@ static inline void tier_turn_in(struct tier *t, int64_t ns)
 
 __attribute__((format(printf, 3, 4))) void tier_log(const struct tier *, int level, const char *format, ...);
 void tier_drop_merged(struct tier *);
-/* Starts a job. One for the bucket waits for the end of a turn with a free thread, unless it has set `slots`.
- * If it cannot start, `done` runs at once with a failure. */
+/* Starts a job. A job for the bucket is queued until a turn ends with a free slot, unless it has set `slots`.
+ * If the job cannot start, `done` runs at once with a failure. */
 void tier_start_job(struct tier *, struct tier_job *, bool on_disk);
 void backoff_fail(struct tier *, struct backoff *);
 /* Records the outcome of an activity, and logs when it starts or stops failing. `error` is NULL for a
@@ -254,9 +267,9 @@ uint64_t tier_local_gaps(struct tier *, struct store_range, store_range_fn fn, v
 /* ---- save.c ---- */
 
 enum save_urgency {
-    SAVE_LAZILY, /* the leader would repeat the record after a crash */
+    SAVE_LAZILY, /* The record may be lost in a crash, because the leader would repeat it. */
     SAVE_SOON,
-    SAVE_REMOVAL, /* the durable watermark waits for it */
+    SAVE_REMOVAL, /* The durable watermark does not advance until the record is saved. */
 };
 /* Queues a record that the manifest has applied. With an empty record the file is written whole. */
 void tier_save_record(struct tier *, slice record, enum save_urgency);
@@ -265,7 +278,7 @@ void tier_save_turn(struct tier *);
 enum store_rc tier_save_now(struct tier *);
 /* Waits for a write that has begun, and cancels the others. */
 void tier_save_cancel(struct tier *);
-/* Takes the manifest as it is for saved. */
+/* Marks the present manifest as saved, without writing it. */
 void tier_save_settled(struct tier *);
 void tier_progress(struct store *, struct store_progress *);
 
@@ -284,11 +297,11 @@ enum store_rc tier_want_backward(struct tier *, struct tier_segment *, const str
 /* Gets a message, and keeps a copy that outlasts the chunk, for a reader that needs many messages at once. */
 enum store_rc tier_want_copy(struct tier *, struct tier_segment *, const struct index_entry *,
                              struct store_msg *);
-/* Gives a segment that lacks its index this one, which is empty afterwards. */
+/* Moves the index into a segment that lacks one. The caller's index is empty afterwards. */
 void tier_take_index(struct tier *, struct tier_segment *, struct segment_index *);
-/* Frees what is in memory of the segment. */
+/* Frees the segment's data that is loaded in memory. */
 void tier_unload(struct tier *, struct tier_segment *);
-/* Frees it for all segments, and forgets the downloads. */
+/* Frees the loaded data of all segments, and forgets the downloads. */
 void tier_unload_all(struct tier *);
 void tier_fetch_turn(struct tier *);
 
@@ -305,7 +318,7 @@ static inline bool tier_is_tight(const struct tier *t)
     return ledger_used(&t->service->memory) > ledger_limit(&t->service->memory);
 }
 
-/* ---- probe.c: its segments are folded, and its results are those of fetch.c ---- */
+/* ---- probe.c: searches in folded segments, with the same result codes as fetch.c ---- */
 
 enum { PROBES_AHEAD = 12 }; /* downloads that one search keeps in flight */
 
@@ -316,7 +329,8 @@ bool probe_may_match(const struct tier *, const struct tier_segment *, struct st
 typedef bool (*probe_fn)(void *ctx, slice subject, const struct tier_tally *);
 enum store_rc probe_subjects(struct tier *, struct tier_segment *, struct store_filter, probe_fn fn,
                              void *ctx);
-/* Sums up the matches, and remembers the result. The first function returns false instead of downloading. */
+/* Both functions sum up a segment's matches, and remember the result. probe_knows returns false where
+ * probe_tally would download. */
 bool probe_knows(struct tier *, struct tier_segment *, struct store_filter, struct tier_tally *);
 enum store_rc probe_tally(struct tier *, struct tier_segment *, struct store_filter, struct tier_tally *);
 /* Starts the downloads for the segments in the range that follow or precede a position. */
@@ -335,7 +349,7 @@ void probe_turn(struct tier *);
 
 /* Gets an index with the matching subjects of the remote messages. It may lack recent removals. */
 enum store_rc census_remote(struct tier *, slice filter, struct subject_index **);
-/* This is store_wrapper.index_for. */
+/* Implements store_wrapper.index_for. */
 enum store_rc tier_index_for(struct store *, slice filter, bool counts, bool begins, struct subject_index **);
 /* Frees the indexes that are idle, or all. */
 void census_sweep(struct tier *, bool all);
@@ -344,13 +358,14 @@ void census_sweep(struct tier *, bool all);
 
 /* Returns false if the stream is read-only whatever the bucket says. */
 bool tier_is_writer(const struct tier *);
-/* Returns NULL, or why it is read-only against the operator's will. */
+/* Returns why the stream is read-only although the operator wants it writable, or NULL. */
 const char *tier_standing_problem(const struct tier *);
 /* Returns whether the leader may upload, evict and delete in this turn. */
 bool tier_standing_step(struct tier *);
 /* The caller frees tier_claim.own. */
 struct tier_claim tier_claim(const struct tier *);
-/* Takes the verdict of another job's proof. Returns true if it is a refusal, which an audit will examine. */
+/* Handles the claim verdict that a job other than an audit has got. Returns true if the claim was refused,
+ * which an audit will then examine. */
 bool tier_heed(struct tier *, enum claim_verdict);
 /* Notes that this leader has linked a checkpoint to the tip of that claim. */
 void tier_note_link(struct tier *, const struct tier_claim *);
@@ -371,7 +386,7 @@ bool tier_can_repair(struct tier *, const struct tier_segment *);
 
 /* Looks for messages that the disk lacks, in a manifest that was just read or installed. */
 enum store_rc tier_compare_disk(struct tier *);
-/* Completes that for the segments that were stale then, once their counts are exact. */
+/* Completes tier_compare_disk for the segments that were stale at the time, once their counts are exact. */
 void tier_compare_turn(struct tier *);
 /* Returns the position after the newest incomplete segment. */
 size_t tier_end_of_incomplete(const struct tier *);
@@ -379,7 +394,7 @@ size_t tier_end_of_incomplete(const struct tier *);
  * blocks that eviction, because the disk then has the only copy of some messages. */
 bool tier_awaits_eviction(struct tier *, uint64_t from);
 
-/* Returns whether reads wait for that eviction, and it keeps failing. */
+/* Returns whether reads wait for an eviction (see tier_awaits_eviction) that keeps failing. */
 bool tier_eviction_fails(struct tier *);
 /* Returns the number of messages that the eviction will bring back, and estimates their bytes. */
 uint64_t tier_lacking(struct tier *, uint64_t *bytes);
@@ -489,8 +504,8 @@ void tier_adopt_step(struct tier *);
 #define TIER_NO_ROOM_TEXT "its messages would exceed max_file_store, so they stay in the tier"
 /* Returns why recall_waits is set. */
 const char *tier_recall_obstacle(const struct tier *);
-/* Sets recall_waits at the start of a turn. It steps down if that changes, as an update of the settings does.
- */
+/* Sets recall_waits at the start of a turn. If the flag changes, the tier steps down, as it does for an
+ * update of the settings. */
 void tier_review_recall(struct tier *, bool leads);
 /* Returns true once the disks have all messages again. */
 bool tier_recall_step(struct tier *);

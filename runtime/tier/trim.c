@@ -7,7 +7,8 @@
 
 #define AGE_APART (250 * TIER_MS)
 
-/* By how much the stream exceeds its limits. A count that is not exact is taken so that less goes. */
+/* The amount by which the stream exceeds its limits. An inexact count is rounded so that fewer messages are
+ * removed. */
 struct excess {
     int64_t msgs, bytes;
     int64_t cutoff; /* messages up to this time have expired */
@@ -105,7 +106,8 @@ void tier_trim(struct tier *t)
         l->excess_below = below;
         l->excess_of = below > 0 ? last : 0;
     }
-    if (t->view.visible < last) /* A failed write would take that message back, but not the cut. */
+    /* A failed write would revoke the message that causes the cut, but not the cut. */
+    if (t->view.visible < last)
         below = min_u64(below, due);
     if (below == 0 || (below <= l->trimmed_below && !tier_is_time(t, l->trimmed_until)))
         return;

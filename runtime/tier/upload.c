@@ -11,7 +11,7 @@
 #include "store/format/crypt.h"
 #include "tier/tier_private.h"
 
-#define REWRITE_AGAIN (30 * NS_PER_SECOND) /* after a rewrite could not read its segments */
+#define REWRITE_AGAIN (30 * NS_PER_SECOND) /* The pause after a rewrite that could not read its segments. */
 #define ROOM_AGAIN    (100 * TIER_MS)
 #define RUN_LONGEST   (30 * NS_PER_SECOND) /* On a slow line a checkpoint must not wait for a whole run. */
 
@@ -22,7 +22,7 @@ enum {
     SMALL_BYTES = 2 << 20,
     KEPT_A_GRACE = 24,
     KEPT_MAX = 64,
-    KEPT_BYTES = 4 << 20, /* beyond the size of the stream */
+    KEPT_BYTES = 4 << 20, /* The bytes by which the kept checkpoints may exceed the size of the stream. */
     LARGE_KEPT_A_GRACE = 288,
 };
 
@@ -31,7 +31,7 @@ enum upload_stage { GATHERING, ENCODING, ANNOUNCING, PUTTING, RECORDING };
 struct upload {
     struct tier_job job;
     struct upload *after;
-    unsigned more; /* segments that may follow it in its run */
+    unsigned more; /* The number of segments that may follow this upload in its run. */
     enum upload_stage stage;
     enum tier_record_kind kind; /* TIER_ADD, TIER_REPLACE or TIER_CHECKPOINT */
     atomic_bool abandoned;
@@ -43,16 +43,16 @@ struct upload {
     int64_t run_began;
     uint64_t open_batch;
     bool is_first_link; /* no other checkpoint of this stream may have been linked to the same one */
-    struct byte_buf object, fields; /* of its record */
-    struct byte_buf checkpoint;     /* before the encoding */
+    struct byte_buf object, fields; /* The object's bytes, and the fields of the manifest record for it. */
+    struct byte_buf checkpoint;     /* The checkpoint before it is encoded into `object`. */
 
     struct store_range range;
     uint64_t next, size;
-    bool repairs;          /* It replaces a lost object from the disk. */
-    bool has_end;          /* It has gathered the stream's last message. */
-    struct frozen *frozen; /* of that moment, or NULL */
+    bool repairs;          /* The upload replaces a lost object with the messages on the disk. */
+    bool has_end;          /* The upload has gathered the stream's last message. */
+    struct frozen *frozen; /* The manifest as it was when has_end was set, or NULL. */
     struct segment_builder builder;
-    struct segment_index index; /* as it was read back */
+    struct segment_index index; /* The segment's index, as read back from the bucket. */
 };
 
 static void upload_free(struct tier *t, struct upload *u)
@@ -68,7 +68,7 @@ static void upload_free(struct tier *t, struct upload *u)
     free(u);
 }
 
-/* Ends the run before one of its uploads, which may be NULL. */
+/* Abandons the upload `u`, which may be NULL, and all later uploads of its run. */
 static void abandon_from(struct tier *t, struct upload *u)
 {
     struct upload **link = &t->leading.upload, *before = NULL;
@@ -124,7 +124,8 @@ static bool read_back(struct tier_service *service, struct upload *u)
     return ok;
 }
 
-/* A store can answer a put with status 200 and an error. The end of the object shows that it is whole. */
+/* Verifies the checkpoint's object and links it to the claim. An object store can reply to a put with status
+ * 200 and an error, so the end of the object is read back. */
 static bool link_checkpoint(struct tier_service *service, struct upload *u)
 {
     struct bucket_error *e = &u->job.error, ignored;
@@ -135,7 +136,7 @@ static bool link_checkpoint(struct tier_service *service, struct upload *u)
                bucket_fail(e, "%s was not stored whole", u->key));
     buf_free(&back);
     u->verdict = ok ? claim_link(service, &u->claim, u->name, e) : CLAIM_UNKNOWN;
-    if (u->verdict == CLAIM_OVERTAKEN) /* It would look like a second history. */
+    if (u->verdict == CLAIM_OVERTAKEN) /* The unlinked checkpoint would look like a second history. */
         (void)service_remove(service, u->key, &ignored);
     return u->verdict == CLAIM_HOLDS;
 }
@@ -149,7 +150,8 @@ static bool put(struct tier_job *job)
         return false;
     if (u->kind == TIER_CHECKPOINT)
         return !atomic_load(&u->abandoned) && link_checkpoint(service, u);
-    /* The next leader, or the stream's deletion, may have been faster. */
+    /* Delete an abandoned object here, because the next leader or the stream's deletion may have cleaned up
+     * before the put. */
     return atomic_load(&u->abandoned) ? service_remove(service, u->key, &job->error) : read_back(service, u);
 }
 
@@ -246,7 +248,6 @@ void upload_start_segment(struct tier *t, struct store_range range, uint64_t byt
     t->leading.upload = segment_new(t, range, bytes, more);
 }
 
-/* Returns a checksum of what a recovery needs, and of the key that would open it. */
 /* Returns the sequence before the first message that waits for its upload, or else the stream's last one. The
  * segments have all live messages up to there, so a recovery can continue after it. */
 static uint64_t last_complete(struct tier *t, const struct manifest *m)
@@ -260,6 +261,7 @@ static uint64_t last_complete(struct tier *t, const struct manifest *m)
                             : m->uploaded;
 }
 
+/* Returns a checksum of what a recovery needs, and of the key that would open it. */
 static uint32_t digest_of(struct tier *t, struct manifest *m, slice config)
 {
     struct byte_buf all = {0};
@@ -395,8 +397,9 @@ void upload_start_checkpoint(struct tier *t, bool always)
 
 /* ---- gathering ---- */
 
-/* Both functions add some messages, and return STORE_EOF when the segment is complete. With a torn manifest
- * the first one also takes messages that are not committed yet, and the put waits for them. */
+/* gather_local and gather_uploaded add some messages to the segment, and return STORE_EOF when it is
+ * complete. With a torn manifest gather_local also takes messages that are not committed yet, and the put
+ * waits for their commit. */
 static enum store_rc gather_local(struct tier *t, struct upload *u)
 {
     struct store_msg batch[BATCH];
@@ -540,7 +543,7 @@ void upload_step(struct tier *t)
     for (struct upload *u = t->leading.upload; u != NULL; u = u->after) {
         if (u->stage == GATHERING) {
             assert(u->after == NULL);
-            gather(t, u); /* It may free the upload. */
+            gather(t, u); /* This call may free the upload. */
             break;
         }
         if (u->stage == ANNOUNCING)
@@ -559,7 +562,8 @@ static bool is_overtaken(const struct tier *t, const struct upload *u)
     return overtaken;
 }
 
-/* The copy that an upload has frozen is whole once it has that upload's segment. */
+/* Adds the upload's segment to the frozen manifests. The manifest that an upload has frozen is complete once
+ * it has that upload's segment. */
 static void add_to_frozen(struct tier *t, struct upload *u)
 {
     size_t budget = atomic_load(&t->service->subject_bytes);

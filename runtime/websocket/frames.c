@@ -6,12 +6,14 @@
 #include <stdlib.h>
 
 enum {
-    STORED_HEAD = 5,  /* of a stored block: its type, its length, and the length's complement */
-    PREFIX_MAX = 255, /* so that the length takes one byte */
-    SHARED_MIN = 256, /* below this, a line that is not compressed costs too large a share of the message */
+    /* The header size of a stored deflate block: its type, its length, and the length's complement. */
+    STORED_HEAD = 5,
+    PREFIX_MAX = 255, /* The longest uncompressed prefix, so that its length fits one byte. */
+    /* With fewer shared bytes, the uncompressed line would be too large a part of the message. */
+    SHARED_MIN = 256,
 };
 
-/* Chunks of their own memory, as outbox.h has them. */
+/* Allocates an empty chunk (outbox.h) with `room` bytes of its own. Returns NULL on failure. */
 static struct chunk *chunk_with_room(size_t room)
 {
     struct chunk *c = room > UINT32_MAX ? NULL : malloc(sizeof *c + room);
@@ -47,7 +49,8 @@ static size_t put_head(uint8_t *out, uint8_t opcode, bool first, bool last, bool
     return codec_ws_encode_head(&e, out, CODEC_WS_HEAD_MAX);
 }
 
-/* One frame around all of it: the head goes into the room that the first chunk has in front. */
+/* Wraps the whole list in one frame. The frame header goes into the first chunk's headroom if it fits, and
+ * otherwise into a new chunk. Returns false on allocation failure. */
 static bool wrap_once(struct chunk **list)
 {
     uint8_t head[CODEC_WS_HEAD_MAX];
@@ -70,7 +73,8 @@ static bool wrap_once(struct chunk **list)
     return true;
 }
 
-/* Frames of at most `most` bytes each: fragments of one message when it is packed, else messages. */
+/* Splits the bytes into frames of at most `most` bytes. Compressed bytes become the fragments of one message;
+ * otherwise each frame is a message. Returns NULL on allocation failure. */
 static struct chunk *cut(const uint8_t *in, size_t len, size_t most, bool packed)
 {
     size_t frames = (len + most - 1) / most;
@@ -86,7 +90,7 @@ static struct chunk *cut(const uint8_t *in, size_t len, size_t most, bool packed
     return c;
 }
 
-/* All bytes of the list, one behind the other; to be freed. */
+/* Returns the bytes of all chunks in one allocation, which the caller frees, or NULL. */
 static uint8_t *flatten(const struct chunk *list, size_t len)
 {
     uint8_t *all = malloc(len), *to = all;
@@ -157,7 +161,8 @@ static bool replace(struct chunk **list, struct chunk *by)
     return true;
 }
 
-/* One frame, whose payload is a copy: others may have the bytes, too. */
+/* Returns one masked frame, or NULL on allocation failure. The payload is copied, because other connections
+ * may share the bytes. */
 static struct chunk *mask(const struct websocket *w, const struct chunk *from, size_t len, bool packed)
 {
     struct codec_ws_event e = {.kind = CODEC_WS_FRAME,
@@ -276,7 +281,7 @@ static bool wrap_packets(struct websocket *w, struct chunk **list)
     return false;
 }
 
-/* Bytes that are frames already, behind the list or before it. */
+/* Moves already framed bytes to the start or the end of the list. Returns false on allocation failure. */
 static bool join(struct websocket_bytes *frames, struct chunk **list, bool before)
 {
     if (frames->len == 0)

@@ -10,7 +10,7 @@
 
 #define KEY_BYTES 16
 
-/* What the headers say, gathered over their lines. */
+/* The request line and the header values of one request, collected over all its lines. */
 struct seen {
     slice method, target, host, key, origin, ws_origin, agent, forwarded;
     bool has_host, has_key, has_forwarded, has_agent;
@@ -50,7 +50,8 @@ static slice trim(slice s)
     return s;
 }
 
-/* The part of *rest before the next separator; false at the end. */
+/* Moves the text before the next separator from *rest to *part, without surrounding blanks. Returns false if
+ * *rest is empty. */
 static bool next_part(slice *rest, char separator, slice *part)
 {
     if (rest->ptr == NULL || rest->len == 0)
@@ -109,7 +110,7 @@ static void read_cookies(slice value, const struct websocket_settings *s, struct
     }
 }
 
-/* The first line of a name counts. */
+/* Stores the value only for the first occurrence of a header. */
 static void first(slice value, slice *to, bool *has)
 {
     if (!*has)
@@ -181,7 +182,7 @@ bool websocket_may_begin(slice begun)
     return rc != CODEC_ERROR;
 }
 
-/* false: this is no HTTP. */
+/* Parses the request head into `h`. Returns false if it is not a complete HTTP request. */
 static bool read_head(slice head, const struct websocket_settings *s, struct seen *h)
 {
     struct codec_http parser;
@@ -259,7 +260,7 @@ static const char *check_origin(const struct seen *h, bool tls, const struct web
     return s->origin_count == 0 ? NULL : "not in the allowed list";
 }
 
-/* ---- the verdict ---- */
+/* ---- validation ---- */
 
 static bool ends_with(slice s, const char *end)
 {
@@ -388,7 +389,7 @@ void websocket_validate(slice head, bool tls, const struct websocket_settings *s
     memcpy(out->cookies, h.cookies, sizeof out->cookies);
 }
 
-/* ---- the answer ---- */
+/* ---- the response ---- */
 
 static void put(struct codec_out *out, const char *text)
 {

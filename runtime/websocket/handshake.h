@@ -49,9 +49,10 @@ struct websocket_settings {
 
 /* The result of validating a request. Its slices point into the head. */
 struct websocket_request {
-    int status;                        /* 101: upgrade; 200: `file`; 0: not HTTP; otherwise an error */
-    char reason[WEBSOCKET_REASON_MAX]; /* of an error, for the log; empty: not logged */
-    bool keep_alive;                   /* another request may follow an error or a file */
+    int status; /* 101: upgrade; 200: `file`; 0: not HTTP; otherwise an error */
+    /* The reason of an error, for the log. An error with an empty reason is not logged. */
+    char reason[WEBSOCKET_REASON_MAX];
+    bool keep_alive; /* another request may follow an error or a file */
     const struct websocket_file *file;
     bool without_body; /* the method is HEAD */
     enum websocket_path path;

@@ -6,7 +6,8 @@
 
 #define NO_MEMORY "out of memory"
 
-/* RFC 7692 leaves this end out of every message. */
+/* The sender strips 00 00 FF FF from the end of every message (RFC 7692). These bytes restore it, and add an
+ * empty final block. */
 static const uint8_t last_block[] = {0x00, 0x00, 0xff, 0xff, 0x01, 0x00, 0x00, 0xff, 0xff};
 
 void websocket_inflater_free(z_stream *z)

@@ -7,7 +7,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define EMPTY_READS 16 /* reads without a byte of data before others have their turn */
+/* After this many reads without payload, the connection yields to the loop's other connections. */
+#define EMPTY_READS 16
 
 #define BAD_CLOSE_TEXT "invalid utf8 body in close frame"
 
@@ -38,7 +39,7 @@ void websocket_bytes_clear(struct websocket_bytes *b)
     *b = (struct websocket_bytes){.ptr = NULL};
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static struct websocket *of(struct net_layer *layer)
 {
@@ -91,7 +92,7 @@ const char *websocket_error(const struct net_layer *layer)
     return CONTAINER_OF(layer, struct websocket, layer)->error;
 }
 
-/* ---- frames of control ---- */
+/* ---- control frames ---- */
 
 static bool add_control(struct websocket *w, uint8_t opcode, slice payload)
 {
@@ -119,10 +120,11 @@ void websocket_queue_close(struct net_layer *layer, unsigned code, slice text)
     if (websocket_masks(w))
         env_random(w->params.dials, mask, sizeof mask);
     size_t n = codec_ws_encode_close(code, text, websocket_masks(w) ? mask : NULL, frame, sizeof frame);
-    websocket_bytes_add(&w->bye, frame, n); /* without memory it ends without a word */
+    /* On allocation failure the connection ends without a close frame. */
+    websocket_bytes_add(&w->bye, frame, n);
 }
 
-/* The sentence for the log, which goes into the close frame, too. */
+/* Queues a close frame with the text of the parser's error, and returns that text for the log. */
 static const char *protocol_error(struct websocket *w, const struct codec_ws_event *e)
 {
     const char *text = codec_ws_error_text(e->error.kind);
@@ -170,7 +172,8 @@ static void note_sent_pongs(struct websocket *w, struct net_conn *c)
     outbox_unlock(&c->out);
 }
 
-/* Unmask to the target, what does not fit to `plain`. */
+/* Unmasks a frame's payload into the target, and buffers the excess in `plain`. Returns NULL or an error
+ * text. */
 static const char *take_data(struct websocket *w, const struct codec_ws_event *e, struct websocket_target *to)
 {
     static const uint8_t none[4];
@@ -209,7 +212,7 @@ static const char *take(struct websocket *w, const struct codec_ws_event *e, str
     return NULL;
 }
 
-/* Keep what is not parsed yet; it may lie in `raw` itself. */
+/* Saves the unparsed input in `raw`, into which `in` may itself point. Returns NULL or an error text. */
 static const char *hold(struct websocket *w, slice in)
 {
     struct websocket_bytes old = w->raw;
@@ -219,8 +222,8 @@ static const char *hold(struct websocket *w, slice in)
     return ok ? NULL : "out of memory";
 }
 
-/* Parse until the target is full or the input is done with: the bytes written, or an error. What is wrong is
- * told behind the bytes before it. */
+/* Parses until the buffer is full or the input is used up. Returns the number of payload bytes written, or
+ * -EPROTO. An error is returned only after the payload that precedes it. */
 static ssize_t parse(struct websocket *w, slice in, uint8_t *buf, size_t len)
 {
     struct websocket_target to = {buf, len};
@@ -261,7 +264,8 @@ static ssize_t give_plain(struct websocket *w, void *buf, size_t len)
     return (ssize_t)n;
 }
 
-/* The bytes of an unfinished head or control frame, and what comes behind them. */
+/* Reads from the layer below. Sets *in to the saved bytes of an incomplete frame header or control frame,
+ * followed by the new bytes. Returns the result of the read. */
 static ssize_t read_more(struct websocket *w, struct net_conn *c, slice *in)
 {
     uint8_t *raw = w->shared->raw;

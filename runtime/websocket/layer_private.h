@@ -20,8 +20,9 @@ struct websocket_loop {
     z_stream deflate;
     z_stream *spare_inflater;   /* lent to a connection for the length of one message; NULL: none is free */
     uint8_t raw[NET_READ_SIZE]; /* a read, before it is unmasked */
-    /* What was compressed last, and its deflate blocks: the subscribers of one message share them. */
-    size_t plain_len, packed_len; /* 0: nothing */
+    /* The bytes that were compressed last, and their deflate blocks, which the subscribers of one message
+     * share. */
+    size_t plain_len, packed_len; /* 0 if nothing is cached. */
     uint8_t plain[WEBSOCKET_COMPRESS_MAX];
     uint8_t packed[WEBSOCKET_PACKED_MAX];
 };
@@ -37,7 +38,7 @@ bool websocket_bytes_add(struct websocket_bytes *b, const void *bytes, size_t le
 void websocket_bytes_clear(struct websocket_bytes *b);
 
 struct websocket {
-    struct net_layer layer; /* first */
+    struct net_layer layer; /* Must be the first member. */
     struct websocket_loop *shared;
     struct codec_ws parser;
     struct websocket_params params;
@@ -48,14 +49,15 @@ struct websocket {
     struct websocket_bytes packed;  /* compressed bytes of the last read that are not inflated yet */
     struct websocket_bytes control; /* frames that wait to be sent */
     struct websocket_bytes bye;     /* the close frame, sent last */
-    z_stream *inflater;             /* of the compressed message being read; NULL between messages */
-    size_t pong_bytes;              /* queued since the outbox was last empty */
-    size_t packet_left;             /* bytes of an MQTT packet whose beginning has been sent */
-    bool inflating;                 /* the inflater has input, or output that did not fit the last read */
-    bool packed_ends;               /* `packed` holds the end of the message */
-    bool in_packed;                 /* the message being read is compressed */
-    bool unparsed;                  /* `raw` may hold whole frames */
-    bool ended;                     /* nothing more is read */
+    /* The inflater of the compressed message being read, or NULL between messages. */
+    z_stream *inflater;
+    size_t pong_bytes;  /* The bytes of pongs queued since the outbox was last empty. */
+    size_t packet_left; /* bytes of an MQTT packet whose beginning has been sent */
+    bool inflating;     /* the inflater has input, or output that did not fit the last read */
+    bool packed_ends;   /* `packed` holds the end of the message */
+    bool in_packed;     /* the message being read is compressed */
+    bool unparsed;      /* `raw` may hold whole frames */
+    bool ended;         /* nothing more is read */
     bool close_sent;
 };
 

@@ -6,7 +6,8 @@
 #include <arpa/inet.h>
 #include <strings.h>
 
-/* Keeps the default port if the text has none. */
+/* Parses "host" or "host:port" into `out`, and keeps the default port if the text has none. Returns NULL or
+ * an error text. */
 static const char *read_address(slice text, struct websocket_origin *out)
 {
     const struct address a = address_read(text);

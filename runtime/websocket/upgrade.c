@@ -9,17 +9,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define HEAD_MAX    65536
-#define BEGIN_MAX   4096 /* bytes of a head that are read before it is whole */
+#define HEAD_MAX 65536
+/* The number of bytes of an incomplete request head that are checked for valid HTTP. */
+#define BEGIN_MAX   4096
 #define ANSWER_MAX  65536
 #define MAX_PENDING ((size_t)1 << 20)
 #define LINGER_NS   NS_PER_SECOND
 
 struct websocket_upgrade {
-    struct net_conn conn; /* first */
+    struct net_conn conn; /* Must be the first member. */
     const struct websocket_upgrade_host *host;
     struct net_timer timer;
-    size_t seen; /* bytes of the head that were looked at */
+    size_t seen; /* The number of bytes already searched for the end of the request head. */
 };
 
 static struct websocket_upgrade *upgrade_of(struct net_conn *c)
@@ -33,7 +34,8 @@ static void end(struct websocket_upgrade *d, int64_t linger)
     net_conn_close(&d->conn, linger);
 }
 
-/* Logs a failed handshake, in the Go server's two layouts. Probes and scanners repeat theirs. */
+/* Logs a failed TLS or WebSocket handshake in the Go server's format. Repeated failures, as from probes and
+ * scanners, are only counted. */
 static void log_failure(const struct websocket_upgrade *d, bool of_tls, const char *why)
 {
     struct env_addr addr;
@@ -87,7 +89,7 @@ static void refuse(struct websocket_upgrade *d, const struct websocket_request *
         end(d, LINGER_NS);
 }
 
-/* As the HTTP library of the Go server answers it. */
+/* Replies to a request that is not HTTP as the Go server's HTTP library does, and closes the connection. */
 static void refuse_nonsense(struct websocket_upgrade *d)
 {
     log_failure(d, false, "malformed HTTP request");
@@ -199,7 +201,8 @@ static void on_secured(struct net_conn *c, const char *error)
     if (strstr(error, "does not look like a TLS handshake") != NULL && c->pipe != NULL) {
         static char text[] = "HTTP/1.0 400 Bad Request\r\n\r\nThis port requires TLS: use wss://.\n";
         const struct iovec iov = {.iov_base = text, .iov_len = sizeof text - 1};
-        (void)env_pipe_writev(c->pipe, &iov, 1); /* the connection ends either way */
+        /* The result is ignored, because the connection is closed in any case. */
+        (void)env_pipe_writev(c->pipe, &iov, 1);
     }
     end(d, 0);
 }

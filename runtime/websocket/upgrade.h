@@ -33,8 +33,8 @@ struct websocket_upgrade_host {
     /* [the connection's loop] Handles a valid upgrade request. The connection is closed unless the callback
      * calls websocket_upgrade_complete successfully. `d` and `r` are valid only during the call. */
     void (*open)(void *ctx, struct websocket_upgrade *d, const struct websocket_request *r);
-    /* [the connection's loop] Returns true if an error line repeats that address's earlier ones and has been
-     * counted. It is then not logged. */
+    /* [the connection's loop] Returns true if the error text repeats an earlier one from the same address,
+     * and has been counted instead. The caller then does not log it. */
     bool (*repeats)(void *ctx, const char *address, slice text);
     void *ctx;
     struct websocket_loop **loops; /* one slot per loop index, filled on first use; the host frees them */

@@ -6,7 +6,9 @@
  * connection ends. Its functions run on the connection's loop.
  *
  * Limits: a connection holds one read of input, one inflater and 64 KiB of pongs, however large a message
- * is. See docs/spec/client-protocol.md, section 24. */
+ * is. See docs/spec/client-protocol.md, section 24.
+ *
+ * Tests: test_websocket_frames, test_websocket_site, client_browser */
 #ifndef WEBSOCKET_WEBSOCKET_H
 #define WEBSOCKET_WEBSOCKET_H
 

@@ -59,7 +59,8 @@ bool account_skips(slice name)
     return skipped != NULL;
 }
 
-/* Unlike the list of infos, this has the streams that are offline. */
+/* Returns the names of the account's streams. Unlike STREAM.LIST, this includes the streams that are
+ * offline. */
 static slice stream_names(void)
 {
     return api_list(SLICE_LIT("streams"), SLICE_LIT("STREAM.NAMES"), SLICE_LIT("{}"), "streams");
@@ -170,14 +171,17 @@ static void run_account_verify(void)
 static void choose_config(struct account_stream *s)
 {
     s->config = backup_config(&s->backup);
-    if (slice_eq_str(json_get_text(s->config, "persist_mode"), "async")) /* It cannot have replicas. */
+    /* A stream with asynchronous persistence cannot have replicas. */
+    if (slice_eq_str(json_get_text(s->config, "persist_mode"), "async"))
         s->config = json_set(s->config, "num_replicas", json_of_int(1));
     if (json_get_int(s->config, "num_replicas") > 1 && connection_info()->cluster.len == 0 &&
         strcmp(settings_get()->api_prefix, "$JS.API") == 0)
         cli_fail(CLI_FAILED, "stream %s needs a cluster for its replicas: use --replicas 1", s->name);
 }
 
-/* A cluster lists an interrupted restore, and may not reply about it until it has given that up. */
+/* Sets the `info` of each stream of the backup that exists on the server. The request is retried, because a
+ * cluster lists an interrupted restore, and may not reply about that stream until it has abandoned the
+ * restore. */
 static void find_existing(struct account_streams all)
 {
     for (struct json_walk w = json_walk_of(stream_names()); json_next(&w);) {
@@ -190,7 +194,8 @@ static void find_existing(struct account_streams all)
     }
 }
 
-/* The server sets the files of such a stream aside when it has received the backup. */
+/* Fails if the backup has a stream that the server could not recover. A restore would make the server move
+ * that stream's files aside. */
 static void refuse_replacing_failed(struct account_streams all)
 {
     struct json_list names = json_list_new();
@@ -206,7 +211,8 @@ static void refuse_replacing_failed(struct account_streams all)
             CLI_S(json_get_list(json_list_end(&names), "")));
 }
 
-/* A broker creates its streams when it starts. One that has never had a message holds nothing to keep. */
+/* Returns whether the stream is an MQTT stream that has never had a message on the server, but has in the
+ * backup. The MQTT broker creates such empty streams when it starts, so they can be deleted. */
 static bool is_unused_by_mqtt(const struct account_stream *s)
 {
     return s->info.len > 0 && slice_starts(slice_str(s->name), SLICE_LIT("$MQTT_")) &&
@@ -216,7 +222,7 @@ static bool is_unused_by_mqtt(const struct account_stream *s)
 static void delete_unused(struct account_streams all)
 {
     for (struct account_stream *s = all.items; s < all.items + all.count; s++) {
-        if (is_unused_by_mqtt(s)) /* It may have got a message while the backup was checked. */
+        if (is_unused_by_mqtt(s)) /* The stream may have received a message while the backup was checked. */
             s->info = api_stream_info(s->name);
         if (!is_unused_by_mqtt(s))
             continue;
@@ -245,7 +251,9 @@ static bool is_restored(const struct account_stream *s)
     return matches && backup_missing_consumer(b, b->name).len == 0;
 }
 
-/* If every stream exists, no run is unfinished, and the user wants the messages back that one lacks. */
+/* Fails if streams of the backup exist and were not restored by an earlier run. If every stream exists, no
+ * earlier run is unfinished, so a restored stream with fewer messages than its backup is refused too: the
+ * user wants those messages back. */
 static void refuse_existing(struct account_streams all)
 {
     bool unfinished = false;
@@ -266,13 +274,15 @@ static void refuse_existing(struct account_streams all)
                  CLI_S(json_get_list(json_list_end(&names), "")));
 }
 
-/* With a mistyped name, --replace would delete the stream that was to be kept. */
+/* Fails if a --skip names no known stream. With a mistyped name, --replace would delete the stream that was
+ * to be kept. */
 static void check_skipped(const char *directory, struct account_streams all)
 {
     const char *name;
     for (size_t i = 0; (name = flag_text_at("skip", i)) != NULL; i++) {
         bool known = name_is_token(name) && path_exists(path_in(directory, name));
-        for (size_t k = 0; !known && k < all.count; k++) /* Its directory may be lost. */
+        /* The skipped stream's directory may be lost, so the other streams' records are searched too. */
+        for (size_t k = 0; !known && k < all.count; k++)
             known = name[0] != '\0' && slice_eq_str(json_get_text(all.items[k].record, "next"), name);
         for (struct json_walk w = json_walk_of(stream_names()); !known && json_next(&w);)
             known = slice_eq_str(json_get_text(w.value, ""), name);
@@ -282,7 +292,8 @@ static void check_skipped(const char *directory, struct account_streams all)
     }
 }
 
-/* A stream that is restored with all its origins takes from them only what it would have taken before. */
+/* Returns whether the stream mirrors or sources a stream outside the backup. A stream that is restored with
+ * all its origins takes from them only what it would have taken before. */
 static bool copies_from_outside(struct account_streams all, const struct account_stream *s)
 {
     slice mirror = json_get(s->config, "mirror");

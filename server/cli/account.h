@@ -19,12 +19,15 @@ struct account_stream {
     slice info;   /* the server's reply; empty if it has no such stream */
 
     /* These belong to account_redrives.c. */
-    struct letter_route *routes; /* from this stream to those that take its dead letters */
-    slice consumers;             /* their infos, just before the stream's backup */
+    /* The routes from this stream to the streams that receive its dead letters. */
+    struct letter_route *routes;
+    slice consumers; /* The infos of the stream's consumers, taken just before its backup. */
 
     /* These belong to account_order.c. */
-    struct order_rule *rules; /* that put this stream before another */
-    size_t needs, prefers;    /* rules that put a stream which is not taken yet before this one */
+    struct order_rule *rules; /* The ordering rules that put this stream before another. */
+    /* The numbers of strict and of preferred rules that put a stream which is not yet `taken` before this
+     * one. */
+    size_t needs, prefers;
     unsigned rank;
     int64_t size; /* Of two streams with one rank, the larger comes first. */
     bool taken;
@@ -37,7 +40,7 @@ struct account_streams {
 };
 
 void account_sort(struct account_streams);
-/* Returns NULL if there is none. */
+/* Returns the stream with this name, or NULL. */
 struct account_stream *account_find(struct account_streams, slice name);
 /* Returns whether --skip names the stream. */
 bool account_skips(slice name);
@@ -83,10 +86,12 @@ void account_redrives_after(struct account_streams, const struct account_stream 
 
 /* ==== account_order.c */
 
-/* Both need each stream's `config`, and the first its `info`. */
+/* These functions compute the order of the streams. Both need each stream's `config`, and
+ * account_order_backup also needs its `info`. */
 void account_order_backup(struct account_streams);
 void account_order_restore(struct account_streams);
-/* Takes the stream whose turn it is, or returns NULL after the last. In a backup it may wait for a mirror. */
+/* Marks the next stream in the order as taken and returns it, or NULL after the last. In a backup it may wait
+ * for a mirror. */
 struct account_stream *account_order_next(struct account_streams);
 /* Warns if applications may have moved jobs against the order in which these streams were saved. */
 void account_order_review(struct account_stream *const *saved, size_t count);

@@ -1,12 +1,11 @@
 /* The directory of an account's backup. A new backup passes through three subdirectories, whose names no
  * stream can have:
  *
- *   WRITING   It is incomplete, and the earlier backup counts.
- *   COMPLETE  It counts, and the earlier one is being removed.
- *   MOVING    Its streams are being moved up. Those in both places count.
+ *   WRITING   The new backup is incomplete, and the earlier one is valid.
+ *   COMPLETE  The new backup is valid, and the earlier one is being removed.
+ *   MOVING    The new streams are being moved to the parent directory, and are read from both.
  *
- * A stream that the new backup lacks or does not continue is never removed (backup_earlier.h).
- */
+ * A stream that the new backup lacks or does not continue is never removed (backup_earlier.h). */
 #include "base/make_path.h"
 #include "server/cli/account.h"
 #include "server/cli/backup_earlier.h"
@@ -69,7 +68,8 @@ static void check_removable(const char *stream)
     }
 }
 
-/* In an account's backup, each directory has its stream's name, also if another tool has written it. */
+/* Fails if the subdirectory is a separate backup of one stream. In an account's backup, each subdirectory has
+ * its stream's name, even if another tool has written it. */
 static void refuse_separate_backup(const char *directory, const char *name)
 {
     const char *stream = path_in(directory, name);

@@ -1,12 +1,14 @@
 /* The order of an account's streams. They are backed up one at a time while messages travel between them, so:
  *
- *   1. A stream that gives a message up comes before the one that takes it. The message is then in at least
+ *   1. A stream from which a message moves comes before the stream that receives it. The message is then in
+ *      at least
  * one backup.
- *   2. A copy comes before an origin that keeps its messages. It is then not ahead of that origin.
+ *   2. A mirror or sourcing stream comes before an origin that keeps its messages. It is then not ahead of
+ *      that origin.
  *   3. A mirror that is ahead of its origin stops. So it comes first in case 1 too, if it has caught up.
  *
  * Ranks decide the rest. Rule 2 yields in a cycle, because a source resumes at the last common message. A
- * restore creates each origin before its copies. */
+ * restore creates each origin before the streams that mirror or source it. */
 #include "server/cli/account.h"
 #include "server/cli/api.h"
 #include "server/cli/json.h"
@@ -60,9 +62,9 @@ static struct account_stream *find_origin(struct account_streams all, slice orig
 
 /* ---- backups ---- */
 
-/* Applications take jobs from queues, write to streams, and refer to keys and objects that they have stored
- * before. MQTT's sessions have positions in $MQTT_msgs, and a message of QoS 2 moves there from $MQTT_qos2in.
- */
+/* Returns the stream's rank in a backup; a lower rank is saved earlier. Applications take jobs from queues,
+ * write to streams, and refer to keys and objects that they have stored before. MQTT's sessions have
+ * positions in $MQTT_msgs, and a message of QoS 2 moves there from $MQTT_qos2in. */
 static unsigned backup_rank(const struct account_stream *s)
 {
     static const char *const prefixes[] = {"KV_",          "OBJ_",      "$MQTT_sess",
@@ -122,7 +124,8 @@ static int64_t last_sequence(const struct account_stream *s)
     return json_get_int(api_stream_info(s->name), "state.last_seq");
 }
 
-/* Returns whether the mirror gets all that its origin has now. */
+/* Waits up to CATCH_UP_TIME for the mirror to reach its origin's present last sequence, and returns whether
+ * it did. */
 static bool catches_up(const struct account_stream *mirror, const struct account_stream *origin)
 {
     int64_t wanted = last_sequence(origin), deadline = cli_now() + CATCH_UP_TIME;
@@ -133,7 +136,8 @@ static bool catches_up(const struct account_stream *mirror, const struct account
     return true;
 }
 
-/* Applies rule 3 when it is the origin's turn. Returns whether a mirror now comes before it. */
+/* Applies rule 3 of this file's opening comment when the origin is next in order. Returns whether a mirror
+ * now comes before the origin. */
 static bool yields_to_mirrors(struct account_stream *origin)
 {
     bool yields = false;
@@ -193,7 +197,7 @@ void account_order_restore(struct account_streams all)
     }
 }
 
-/* ---- both ---- */
+/* ---- backups and restores ---- */
 
 static bool comes_before(const struct account_stream *a, const struct account_stream *b)
 {

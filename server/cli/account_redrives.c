@@ -6,7 +6,8 @@
 struct letter_route {
     struct letter_route *next;
     const struct account_stream *dead;
-    int64_t removed; /* from `dead`, before the origin's backup */
+    /* The number of messages that had been removed from `dead` before the origin's backup. */
+    int64_t removed;
 };
 
 void account_redrives_watch(struct account_stream *origin, struct account_stream *dead)
@@ -41,7 +42,9 @@ void account_redrives_before(struct account_stream *s)
         s->consumers = consumers_of(s);
 }
 
-/* A new leader of a consumer cannot tell what its predecessor has done, and so counts as a redrive. */
+/* Fails if a consumer of `origin` has redriven dead letters since the origin's backup. A change of the
+ * consumer's leader counts as a redrive, because the new leader does not know what its predecessor has
+ * done. */
 static void check_consumers(const struct account_stream *origin, const struct account_stream *dead)
 {
     static const char mark[] = "midge_dead_letter.no_redrive_since";

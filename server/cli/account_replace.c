@@ -12,8 +12,10 @@
 
 enum { API_MAX_STREAMS = 10027, API_SUBJECTS_OVERLAP = 10065 };
 
-/* A server validates a restore before it refuses a name that is in use. For a free name the request is empty,
- * and tests only the permission. Room and subjects may belong to streams that are about to be deleted. */
+/* Fails if the server would refuse the stream's restore, without restoring anything. A server validates a
+ * restore before it refuses a name that is in use. For a free name the request is empty, and tests only the
+ * permission. Errors about space and subjects are ignored, because these may belong to streams that are about
+ * to be deleted. */
 static void check_request(const struct account_stream *s)
 {
     cli_add_to_failure(
@@ -43,7 +45,7 @@ static void check_subjects(struct account_streams all, const struct account_stre
     }
 }
 
-/* Returns an empty slice if the user may not read it. */
+/* Returns the account's JetStream info, or an empty slice if the user may not read it. */
 static slice account_info(void)
 {
     struct nats_message m;
@@ -57,7 +59,7 @@ static slice account_info(void)
     return known ? api_check(m.payload, SLICE_LIT("the limits of the account")) : SLICE_EMPTY;
 }
 
-/* The limit is shared by `copies` replicas. */
+/* Fails if `needed` exceeds the account's limit `key`, which `copies` replicas share. */
 static void check_limit(const struct account_stream *s, slice limits, const char *key, int64_t needed,
                         int64_t copies)
 {
@@ -98,7 +100,8 @@ static void warn_of_mirrors(struct account_streams all)
     }
 }
 
-/* All are deleted before the first restore, because deleting a copy deletes its consumer on the origin. */
+/* All streams are deleted before the first restore, because deleting a mirror or sourcing stream deletes its
+ * consumer on the origin. */
 bool account_delete_existing(struct account_streams all, const char *directory)
 {
     size_t count = 0;

@@ -26,8 +26,8 @@ static bool may_retry(int64_t deadline)
     return true;
 }
 
-/* A cluster without a leader may leave a request unanswered. These change nothing, so they can be repeated.
- */
+/* Returns whether the request changes nothing, and so can be sent again. A cluster without a leader may not
+ * reply to a request. */
 static bool only_reads(slice suffix)
 {
     static const char *const reads[] = {"INFO",           "STREAM.INFO.",    "STREAM.LIST",
@@ -40,7 +40,8 @@ static bool only_reads(slice suffix)
     return false;
 }
 
-/* Sends the request, and again every RESEND_AFTER if `resend`. Any of the copies may be answered. */
+/* Sends the request, and again every RESEND_AFTER if `resend`. Returns whether a reply to any attempt arrived
+ * before the deadline. */
 static bool request(slice subject, slice headers, slice body, bool resend, struct nats_message *m,
                     int64_t deadline)
 {
@@ -77,7 +78,7 @@ static slice exchange(slice suffix, slice body, int64_t timeout, bool patient)
 {
     slice subject = api_subject(suffix);
     struct nats_message m;
-    connection_info(); /* the timeout begins after the login */
+    connection_info(); /* Connect first, so that the timeout begins after the login. */
     if (body.len > (size_t)connection_max_payload())
         body = without_html_escapes(body);
     int64_t deadline = cli_now() + timeout;
@@ -140,7 +141,8 @@ slice api_stream_info(const char *name)
                                                     : api_check(reply, cli_format("stream %s", name));
 }
 
-/* A page may also list what it names as missing, with a state of zeroes. */
+/* Returns whether the page names the item as missing. A page may list such an item nevertheless, with a state
+ * of zeroes. */
 static bool is_missing(slice page, slice item)
 {
     slice name = json_get_text(item, "config.name");
@@ -192,8 +194,8 @@ slice api_list(slice what, slice suffix, slice body, const char *member)
 {
     if (!slice_eq_str(suffix, "STREAM.LIST") || !connection_has_grants())
         return list(what, suffix, body, member, false);
-    /* Grants do not allow STREAM.LIST, which describes every stream. Their user gets those that it may see.
-     */
+    /* Grants do not allow STREAM.LIST, which describes every stream. For a user with grants, the streams that
+     * it may see are requested one by one. */
     const slice publish =
         json_get(api_optional(SLICE_LIT("$SYS.REQ.USER.INFO"), SLICE_EMPTY), "data.permissions.publish");
     if (is_allowed(publish, suffix))

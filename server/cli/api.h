@@ -14,34 +14,36 @@ enum {
     API_TOO_MANY_REPLICAS = 10126
 };
 
-/* Returns the whole subject. */
+/* Returns the API subject for `suffix`, with the configured prefix. */
 slice api_subject(slice suffix);
-/* Returns the reply, which may hold an error. Fails if there is none. It is empty after an expected denial
- * (connection.h). */
+/* Sends a request and returns the reply, which may hold an error. Fails if no reply arrives. Returns an empty
+ * slice after an expected permission denial (connection.h). */
 slice api_try(slice suffix, slice body);
-/* The same for a request that may be carried out twice. It is repeated until a server is back. */
+/* Like api_try, for an idempotent request. The request is repeated during an outage until a server is
+ * back. */
 slice api_try_through_outage(slice suffix, slice body);
 /* Sends a request to a whole subject. Returns the reply if it is a JSON object, which may hold an error.
  * Returns an empty slice if the user may not send it, or nothing replies. */
 slice api_optional(slice subject, slice body);
 /* Returns the err_code of a reply, -1 for an error without one, and 0 for a success. */
 int64_t api_error(slice reply);
-/* Returns the reply, and fails if it holds an error. `what` begins that line, such as "stream ORDERS". */
+/* Returns the reply, or fails if it holds an error. `what`, such as "stream ORDERS", begins the error
+ * message. */
 slice api_check(slice reply, slice what);
 static inline slice api_call(slice what, slice suffix, slice body)
 {
     return api_check(api_try(suffix, body), what);
 }
-/* Returns an empty slice if the stream does not exist, and fails on any other error. */
+/* Returns the stream's info, or an empty slice if the stream does not exist. Fails on any other error. */
 slice api_stream_info(const char *name);
-/* Returns the array `member` of all pages of a list. Names what the cluster could not reach on stderr. */
+/* Returns the array `member` of all pages of a list. Prints the names of offline items on stderr. */
 slice api_list(slice what, slice suffix, slice body, const char *member);
-/* The same, but it fails instead of leaving anything out. */
+/* Like api_list, but fails if an item is offline. */
 slice api_whole_list(slice what, slice suffix, const char *member);
-/* Publishes to a stream and returns the PubAck. It sends the message again after "no responders", and after
- * silence too if it has a Nats-Msg-Id. */
+/* Publishes to a stream and returns the PubAck. The message is sent again after "no responders", and also
+ * after a missing reply if it has a Nats-Msg-Id. */
 slice api_publish(slice subject, slice headers, slice payload);
-/* The same, but the PubAck may hold an error. */
+/* Like api_publish, but the returned PubAck may hold an error. */
 slice api_try_publish(slice subject, slice headers, slice payload);
 /* Returns whether the API is that of a server without a cluster. */
 bool api_is_single_server(void);
@@ -52,12 +54,13 @@ void api_print_metadata(slice config);
 /* Returns whether a consumer's configuration has midge's settings, which this server would store and ignore.
  */
 bool api_needs_midge(slice config);
-/* An update sends a whole configuration. So after a question has been answered, this fails if the stream, or
- * else its `consumer`, no longer has the one that was read. If questions are skipped it does nothing. */
+/* Fails if the configuration of the stream, or of its `consumer` if that is not NULL, differs from `config`.
+ * Call it after a confirmation prompt, because an update sends a whole configuration and would undo a change
+ * made meanwhile. It does nothing if prompts are skipped. */
 void api_check_unchanged(const char *stream, const char *consumer, slice config);
-/* Returns the consumer's info. `action` is "create" or "update". */
+/* Creates or updates a consumer, and returns its info. `action` is "create" or "update". */
 slice api_put_consumer(slice what, const char *stream, const char *name, slice config, const char *action);
-/* The same, but the reply may hold an error. */
+/* Like api_put_consumer, but the reply may hold an error. */
 slice api_try_put_consumer(const char *stream, const char *name, slice config, const char *action);
 
 /* Adds numbers from a server's replies. A sum that does not fit is clamped. */

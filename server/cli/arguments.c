@@ -17,7 +17,7 @@ const struct flag no_connection[] = {FLAGS_END}, saves_connection[] = {FLAGS_END
 struct given {
     const struct flag *flag;
     const char *text;
-    int64_t number; /* also 1 or 0 for a switch */
+    int64_t number; /* The parsed value. A switch has 1 or 0. */
 };
 
 static struct {
@@ -123,7 +123,7 @@ static bool number_read(const char *text, int64_t *n)
     return *text != '\0' && *end == '\0' && errno == 0 && *n >= -1;
 }
 
-/* Returns what the value should have been, or NULL if it is right. */
+/* Parses the flag's value. Returns NULL if it is valid, and otherwise a description of the expected value. */
 static const char *check_value(struct given *g)
 {
     const struct flag *f = g->flag;
@@ -142,7 +142,7 @@ static const char *check_value(struct given *g)
     case FLAG_DURATION:
         return unlimited || duration_read(rest, &g->number) ? NULL : "a duration such as 30s, 1h30m or 7d";
     case FLAG_DURATIONS:
-        if (has_word("linear none", ' ', rest)) /* The command replaces these. */
+        if (has_word("linear none", ' ', rest)) /* The command itself replaces these two words. */
             return NULL;
         while (rest.len > 0) {
             if (!duration_read(cli_split(&rest, ','), &g->number))
@@ -152,7 +152,8 @@ static const char *check_value(struct given *g)
     case FLAG_PAIRS:
         return g->text[0] != '=' && strchr(g->text, '=') != NULL ? NULL : "KEY=VALUE";
     case FLAG_CHOICE:
-        if (strcmp(g->text, "work") == 0 || strcmp(g->text, "workq") == 0) /* as the `nats` tool spells it */
+        /* The `nats` tool accepts these abbreviations. */
+        if (strcmp(g->text, "work") == 0 || strcmp(g->text, "workq") == 0)
             g->text = "workqueue";
         if (strcmp(f->value, "file|memory") == 0 && names_have("f m", rest))
             g->text = g->text[0] == 'f' ? "file" : "memory";
@@ -272,7 +273,7 @@ const struct command *arguments_parse(int argc, char **argv, const struct comman
     line.path = top->names;
     line.tables[0] = top->flags;
     line.tables[TABLES - 1] = common;
-    size_t letters = 0; /* Each may be a switch. */
+    size_t letters = 0; /* An upper bound on the number of flags, because each letter may be a switch. */
     for (int i = 0; i < argc; i++)
         letters += argv[i][0] == '-' ? strcspn(argv[i], "=") : 0;
     line.given = cli_alloc(letters * sizeof *line.given);
@@ -294,7 +295,7 @@ const struct command *arguments_parse(int argc, char **argv, const struct comman
         else if (line.command->commands != NULL)
             enter(a);
         else if (i > 0 && !flags_ended && help &&
-                 strcmp(argv[i - 1], "-h") == 0) /* as for a host or header */
+                 strcmp(argv[i - 1], "-h") == 0) /* The user may have meant -h as a host or header option. */
             cli_fail(CLI_USAGE, "-h asks for help, and takes no value such as \"%s\"", a);
         else
             line.operands[line.operand_count++] = a;
@@ -312,14 +313,15 @@ const struct command *arguments_parse(int argc, char **argv, const struct comman
     return line.command;
 }
 
-/* ---- what was given ---- */
+/* ---- the parsed operands and flags ---- */
 
 size_t operand_count(void)
 {
     return line.operand_count;
 }
 
-/* The command's own name has left room for it. */
+/* The array has room for one more operand, because it was sized for all arguments, including the command's
+ * name. */
 void operand_add(const char *text)
 {
     line.operands[line.operand_count++] = text;

@@ -11,12 +11,12 @@
 
 enum flag_kind {
     FLAG_SWITCH,
-    FLAG_DENIAL, /* a switch whose member has the opposite meaning */
+    FLAG_DENIAL, /* A switch that sets its JSON member to the opposite value. */
     FLAG_TEXT,
     FLAG_NUMBER,    /* a whole number, or -1 for "unlimited" */
     FLAG_SIZE,      /* bytes, such as 10MB, or -1 */
     FLAG_DURATION,  /* such as 1h30m or 7d */
-    FLAG_DURATIONS, /* with commas between them */
+    FLAG_DURATIONS, /* A comma-separated list of durations. */
     FLAG_LIST,      /* texts with commas or blanks between them; the flag may be repeated */
     FLAG_PAIRS,     /* KEY=VALUE; the flag may be repeated, and an empty value removes the key */
     FLAG_CHOICE,    /* one of the words of `value` */
@@ -25,9 +25,11 @@ enum flag_kind {
 struct flag {
     const char *names; /* the name and its aliases, with blanks between them; one letter is a short flag */
     enum flag_kind kind;
-    const char *value;  /* its placeholder in the help; for FLAG_CHOICE the words, with | between them */
+    /* The value's placeholder in the help. For FLAG_CHOICE, the allowed words separated by |. */
+    const char *value;
     const char *member; /* the path in a request's JSON that flags_apply sets, or NULL */
-    const char *help;   /* NULL: accepted because the `nats` tool has it, and not shown */
+    /* The help text. NULL hides a flag that is accepted only because the `nats` tool has it. */
+    const char *help;
 };
 
 #define FLAG_FORCE                                             \
@@ -53,21 +55,21 @@ struct command {
     void (*run)(void);
     const struct flag *flags, *more_flags; /* each ends with FLAGS_END; either may be NULL */
     const char *summary;                   /* Lists of commands show only its first line. */
-    /* Its subcommands, which end with one without names. If it has `run` too, that runs when none is named.
-     */
+    /* The subcommands, terminated by an entry whose `names` is NULL. If the command also has `run`, that runs
+     * when no subcommand is named. */
     const struct command *commands;
 };
 
-/* As `more_flags`, these mark a command that reads no connection settings. The help of a command with the
- * second still shows the connection options. */
+/* As a command's `more_flags`, these tables mark that it reads no connection settings. With saves_connection
+ * its help still shows the connection options. */
 extern const struct flag no_connection[], saves_connection[];
 
-/* `names` has a name and its aliases, with blanks between them. */
+/* Returns the first name in `names`, which has a name and its aliases, separated by blanks. */
 slice main_name(const char *names);
 bool names_have(const char *names, slice word);
 
-/* `argv` has no program name. Returns the command to run. Prints help or completions and exits if they were
- * asked for. `common` has the flags that every command takes. */
+/* Parses the command line and returns the command to run. If help or completions were requested, prints them
+ * and exits. `argv` has no program name. `common` has the flags that every command takes. */
 const struct command *arguments_parse(int argc, char **argv, const struct command *top,
                                       const struct flag *common);
 
@@ -76,18 +78,18 @@ const struct command *arguments_top(void);
 void arguments_print_words(const struct command *, const struct flag *common);
 
 size_t operand_count(void);
-/* Supplies one omitted operand. The text is lent until the process exits. */
+/* Appends an operand that the user has omitted. The text must stay valid until the process exits. */
 void operand_add(const char *text);
 const char *operand(size_t i); /* NULL if it was not given */
 /* Returns whether a name may be one token of an API subject, and the name of a directory. */
 bool name_is_token(const char *name);
-/* Returns an operand that is such a name. */
+/* Returns operand `i`, and fails if name_is_token rejects it. */
 const char *operand_name(size_t i, const char *what);
 
 /* Returns an operand that must be a number above 0. */
 int64_t operand_number(size_t i, const char *what);
 
-/* These take a flag's main name. The last occurrence counts. */
+/* These functions look a flag up by its main name. The last occurrence on the command line counts. */
 bool flag_given(const char *name);
 bool flag_on(const char *name);
 const char *flag_text(const char *name); /* NULL if it was not given */

@@ -75,11 +75,13 @@ static uint32_t add_crc(uint32_t crc, slice bytes)
 
 /* ---- checking ---- */
 
-/* These check the archive that is being read. They are static, because a failure ends the process. */
+/* The readers of the archive that is being checked. They can be static, because a failure ends the
+ * process. */
 static struct backup_reader reader;
 static struct tar_reader tar;
 
-/* An empty chunk is the end. The reader's states stay valid after that. */
+/* Feeds one chunk of the archive to the reader, and fails on damage. An empty chunk marks the end, and
+ * completes the totals. The stream states in `reader` stay valid after that. */
 static void check_chunk(struct stream_backup *b, slice chunk)
 {
     if ((chunk.len > 0 ? backup_reader_feed(&reader, chunk) : backup_reader_finish(&reader)) != STORE_OK)
@@ -91,7 +93,7 @@ static void check_chunk(struct stream_backup *b, slice chunk)
         return;
     backup_reader_free(&reader);
     output_progress_end();
-    /* A stream may still count a damaged message. */
+    /* The stream's state may still count a damaged message that the archive lacks. */
     uint64_t count = reader.messages < reader.state.msgs ? reader.messages : reader.state.msgs;
     bool counted = reader.form == BACKUP_ARCHIVE;
     b->totals.messages = counted ? (int64_t)count : json_get_int(b->state, "messages");
@@ -123,7 +125,8 @@ struct stream_backup backup_open(const char *directory)
     struct stream_backup b = {.archive = find_archive(directory),
                               .metadata = path_in(directory, BACKUP_METADATA)};
     const struct backup_files partial = partial_files_in(directory);
-    if (!path_exists(b.metadata) && path_exists(partial.metadata)) { /* See commit. */
+    /* The replacement of the backup was interrupted, so the partial files are the valid ones. */
+    if (!path_exists(b.metadata) && path_exists(partial.metadata)) {
         b.archive = path_exists(partial.archive) ? partial.archive : b.archive;
         b.metadata = partial.metadata;
     }
@@ -165,7 +168,8 @@ static enum store_rc note_message(void *backup, const struct store_msg *m)
     return STORE_OK;
 }
 
-/* Refuses whatever is no tar archive of files. The reader takes every unknown content for one. */
+/* Checks that the bytes are a tar archive of files. The backup reader assumes tar for any content that it
+ * does not recognize. */
 static enum store_rc check_tar(void *backup, slice bytes)
 {
     (void)backup;
@@ -181,8 +185,9 @@ static slice read_chunk(FILE *f, size_t size, const char *path)
     return slice_make(chunk_bytes, n);
 }
 
-/* An archive does not name its stream, but repeats the state that is saved beside it. `nats backup edit`
- * leaves zeros for what it does not know in advance, and then the messages are compared instead. */
+/* Returns whether the state in the archive matches the state in the metadata, which ties the two together,
+ * because an archive does not name its stream. `nats backup edit` leaves zeros for what it does not know in
+ * advance, and then the messages are compared instead. */
 static bool has_state(slice state)
 {
     const struct store_state *own = &reader.announced;
@@ -232,8 +237,9 @@ static void receive_archive(struct stream_backup *b, FILE *f)
 {
     uint64_t expected = (uint64_t)json_get_int(b->state, "bytes");
     reader = (struct backup_reader){.form = BACKUP_UNKNOWN};
-    const char *addition = cli_add_to_failure(NULL);                /* The caller's advice comes first. */
-    cli_add_to_failure(addition != NULL ? addition : CHUNK_ADVICE); /* until a chunk has passed */
+    const char *addition = cli_add_to_failure(NULL); /* The caller's advice comes first. */
+    /* The advice on --chunk-size applies only until the first chunk has arrived. */
+    cli_add_to_failure(addition != NULL ? addition : CHUNK_ADVICE);
     for (bool more = true; more;) {
         struct arena *outer = cli_scope_begin();
         struct nats_message m;
@@ -242,7 +248,8 @@ static void receive_archive(struct stream_backup *b, FILE *f)
         if (!connection_next(&m, deadline))
             cli_fail(CLI_NO_REPLY, "stream %.*s: the backup has failed: the server has stopped sending",
                      CLI_S(b->name));
-        if (m.sid != CONNECTION_INBOX_SID) { /* Otherwise it is a second reply to an earlier request. */
+        /* A message on the inbox subscription is a duplicate reply to an earlier request, and is ignored. */
+        if (m.sid != CONNECTION_INBOX_SID) {
             bool failed = m.status != 0 && m.status != STATUS_DONE;
             if (failed &&
                 strstr(cli_str(m.description), "chunk") == NULL) /* The server names another cause. */
@@ -263,8 +270,8 @@ static void receive_archive(struct stream_backup *b, FILE *f)
     }
 }
 
-/* Gives the partial files their names. They are complete, and count from the moment at which the earlier
- * backup's metadata is gone. So this also finishes an interrupted call. */
+/* Renames the partial files to their final names. They are complete, and become the valid backup as soon as
+ * the earlier backup's metadata is removed. So a second call finishes an interrupted one. */
 static void commit(const char *directory)
 {
     const struct backup_files partial = partial_files_in(directory);
@@ -322,7 +329,7 @@ void run_backup(void)
 {
     const char *name = operand_name(0, "stream"), *directory = operand(1);
     account_files_refuse_inside(directory);
-    /* A mistyped name creates no directory. */
+    /* Check that the stream exists first, so that a mistyped name creates no directory. */
     api_call(cli_format("stream %s", name), cli_format("STREAM.INFO.%s", name), SLICE_EMPTY);
     path_check(make_path(directory, 0700), "create", directory);
     directory_lock(directory, true);
@@ -338,7 +345,8 @@ void run_backup(void)
 
 /* ---- restoring ---- */
 
-/* Returns the reply, which is empty for a chunk that was taken. An empty chunk ends the upload. */
+/* Sends one chunk and returns the reply, which is empty if the server has accepted the chunk. An empty chunk
+ * ends the upload. */
 static slice send_chunk(slice subject, slice chunk, bool is_slow, slice what)
 {
     struct nats_message m;
@@ -372,8 +380,8 @@ slice backup_config(const struct stream_backup *b)
     slice config = flags_apply(config_from_file(b->config));
     if (json_get_text(config, "placement.cluster").len + json_get_list(config, "placement.tags").len == 0)
         config = json_set(config, "placement", SLICE_EMPTY);
-    config =
-        without_members(config, "metadata", SLICE_LIT(TIER_RECOVER_KEY)); /* of an interrupted recovery */
+    /* This key is left over from an interrupted recovery. */
+    config = without_members(config, "metadata", SLICE_LIT(TIER_RECOVER_KEY));
     config = without_members(config, "metadata", SLICE_LIT(TIER_READ_ONLY_KEY));
     return flag_number("tier", 1) != 0 ? config
                                        : without_members(config, "metadata", SLICE_LIT("midge.tier."));
@@ -431,7 +439,7 @@ bool backup_lacks_room(slice reply)
     return api_error(reply) == API_NO_MEMORY || api_error(reply) == API_NO_STORAGE;
 }
 
-/* Returns the subject for the chunks. */
+/* Sends the restore request, and returns the subject for the chunks. */
 static slice begin_restore(const struct stream_backup *b, slice config, slice what, bool waits)
 {
     slice request = backup_request(b, config);
@@ -443,8 +451,9 @@ static slice begin_restore(const struct stream_backup *b, slice config, slice wh
     }
 }
 
-/* Returns the last reply. A server waits five seconds for a chunk, also on a slow or rate-limited connection,
- * so the chunks are sized to take about one. With a tier, the reply to any chunk can wait for an upload. */
+/* Uploads the archive, and returns the server's last reply. A server waits five seconds for a chunk, even on
+ * a slow or rate-limited connection, so the chunks are sized to take about one second. With a tier, the reply
+ * to any chunk can wait for an upload to the bucket. */
 static slice upload(const struct stream_backup *b, slice subject, bool has_tier, slice what)
 {
     FILE *f = fopen(b->archive, "rbe");
@@ -468,7 +477,8 @@ static slice upload(const struct stream_backup *b, slice subject, bool has_tier,
     return send_chunk(subject, SLICE_EMPTY, true, what);
 }
 
-/* Only a command that has the bucket's credentials can see how far the tier goes. */
+/* Prints a note that the stream's tier may have newer messages than the backup. This command cannot check
+ * that, because it lacks the bucket's credentials. */
 static void point_to_tier(const struct stream_backup *b)
 {
     slice rest = json_get_text(b->state, "midge_tier.prefix"), id = SLICE_EMPTY;
@@ -486,7 +496,9 @@ static bool has_tier(slice config)
     return !slice_eq(config, without_members(config, "metadata", SLICE_LIT("midge.tier.")));
 }
 
-static slice unfinished; /* the stream's name; it lives in the scope of the restore */
+/* The name of the stream whose restore is accepted but not confirmed. It lives in the scope of the
+ * restore. */
+static slice unfinished;
 
 bool backup_is_unfinished(const char *stream)
 {

@@ -2,8 +2,9 @@
  *
  * Such a backup is a directory as the `nats` tool writes it: the server's archive, and BACKUP_METADATA with
  * the stream's configuration and state. The second file is written last, so it marks a complete backup. While
- * it replaces an earlier one, it has the suffix BACKUP_PARTIAL for a moment, and then counts too. Each
- * function fails with the name of the file or stream at fault. Results live in the current scope (cli.h). */
+ * it replaces an earlier one, it briefly has the suffix BACKUP_PARTIAL, and is valid under that name too.
+ * Each function fails with the name of the file or stream at fault. Results live in the current scope
+ * (cli.h). */
 #ifndef SERVER_CLI_BACKUP_H
 #define SERVER_CLI_BACKUP_H
 
@@ -34,16 +35,19 @@ struct stream_backup {
     /* The caller may set these before backup_check. */
     bool wants_crc;
     uint64_t sought;
-    void (*on_consumer)(void *ctx, slice json); /* gets the `config` and `state` of each */
+    /* Called with the `config` and `state` of each consumer in the archive. */
+    void (*on_consumer)(void *ctx, slice json);
     void *ctx;
-    /* A restore that begins before this time of cli_now, and lacks room, is repeated. */
+    /* A restore that begins before this time of cli_now is retried if the server lacks space. */
     int64_t room_expected_until;
 
     /* backup_check sets these, and completes `totals`. */
     int64_t last_seq;
     int64_t consumer_count, max_ack_pending; /* without the consumers of mirrors and sources */
-    int64_t sought_time;                     /* of the message with that sequence, or 0 */
-    struct codec_out consumers; /* the names of those that are listed and never expire, one on each line */
+    /* The timestamp of the message with the sequence `sought`, or 0. */
+    int64_t sought_time;
+    /* The names of the consumers that are listed and never expire, one on each line. */
+    struct codec_out consumers;
 };
 
 /* Backs a stream up into a directory that exists. An earlier backup there stays until the new one is durable,
@@ -53,14 +57,15 @@ struct backup_totals backup_save(slice stream, const char *directory, bool wants
 struct stream_backup backup_open(const char *directory);
 /* Reads the whole archive, without a server. */
 void backup_check(struct stream_backup *);
-/* Returns the configuration as the command line changes it. */
+/* Returns the backup's stream configuration with the changes from the command line. */
 slice backup_config(const struct stream_backup *);
 /* Returns the body of the request that begins a restore. */
 slice backup_request(const struct stream_backup *, slice config);
 /* Returns whether a reply says that the account or the server has no room. */
 bool backup_lacks_room(slice reply);
-/* Creates the stream from a checked backup, and returns its number of messages. If it `waits`, it does so for
- * the server to give up an interrupted restore of that name, and in the end for the consumers. */
+/* Creates the stream from a checked backup, and returns its number of messages. With `waits`, it first waits
+ * until the server has abandoned an interrupted restore of that name, and at the end until the consumers
+ * exist. */
 int64_t backup_restore(const struct stream_backup *, slice config, bool waits);
 /* Returns whether the server has accepted a restore of this stream that it has not confirmed. The Go server
  * keeps such a stream, with a part of its messages. */

@@ -101,7 +101,8 @@ static bool has_other_history(slice earlier, slice later)
             json_get_time(later, "first_ts") > json_get_time(earlier, "last_ts"));
 }
 
-/* Queues and streams with a max_age become empty by themselves. */
+/* Returns whether the stream is empty although it does not empty itself, as queues and streams with a max_age
+ * or message TTLs do. */
 static bool was_emptied(slice saved)
 {
     return json_get_int(saved, "state.messages") == 0 && json_get_int(saved, "config.max_age") == 0 &&
@@ -113,8 +114,8 @@ const char *backup_lacks(struct backup_files earlier, struct backup_files later)
 {
     slice was = metadata_of(earlier), is = metadata_of(later), name = json_get_text(was, "config.name");
     long long messages = json_get_int(was, "state.messages");
-    bool is_brokers =
-        slice_starts(name, SLICE_LIT("$MQTT_")); /* Its contents come and go with the sessions. */
+    /* The contents of an MQTT stream come and go with the sessions. */
+    bool is_brokers = slice_starts(name, SLICE_LIT("$MQTT_"));
     if (!name_is_token(cli_str(name)))
         return NULL;
     if (!slice_eq(name, json_get_text(is, "config.name")))
@@ -138,7 +139,7 @@ const char *backup_lacks(struct backup_files earlier, struct backup_files later)
 
 /* ---- keeping ---- */
 
-/* Returns false with errno if it cannot. */
+/* Moves a backup. Returns false with errno set on failure. */
 typedef bool (*mover)(const char *from, const char *to);
 
 static bool move_directory(const char *from, const char *to)
@@ -165,7 +166,7 @@ static bool link_files(const char *from, const char *to)
 /* Moves a stream's backup to `kept`/TIME. Returns its new path, or NULL with errno. */
 static const char *keep_in(const char *kept, const char *from, const char *name, mover move)
 {
-    static time_t began; /* All streams of one run share it. */
+    static time_t began; /* The timestamp for the directory's name, which all streams of one run share. */
     char stamp[32];
     const char *place;
     began = began != 0 ? began : time(NULL);
@@ -186,8 +187,9 @@ static const char *keep_in(const char *kept, const char *from, const char *name,
     return path_in(place, name);
 }
 
-/* The place is beside the directory, because the `nats` tool takes every entry in it for a stream. It is
- * inside only if the directory is a mount point, or its parent is closed to this user. */
+/* Moves the earlier backup to DIRECTORY.kept, and prints a warning. That place is beside the directory,
+ * because the `nats` tool takes every entry in the directory for a stream. It is inside only if the directory
+ * is a mount point, or this user cannot use its parent. */
 static void keep(const char *directory, const char *from, const char *name, mover move, const char *lacks)
 {
     struct stat own, parent;

@@ -14,13 +14,14 @@ struct backup_files {
 
 /* Returns the files of the backup in a directory. They need not exist. */
 struct backup_files backup_files_in(const char *directory);
-/* Returns what the later backup lacks of the earlier one, such as "consumer C of stream S". Returns NULL if
- * it continues that one, or if the earlier one has no readable metadata. */
+/* Returns a description of what the earlier backup has and the later one lacks, such as "consumer C of stream
+ * S". Returns NULL if the later backup continues the earlier one, or if the earlier one has no readable
+ * metadata. */
 const char *backup_lacks(struct backup_files earlier, struct backup_files later);
 /* Moves DIRECTORY/STREAM out of an account's backup, with a warning. */
 void backup_keep_stream_of(const char *directory, const char *stream, const char *lacks);
-/* Keeps the files of the one stream's backup in the directory, with a warning. Where the file system has hard
- * links, they also stay in the directory. */
+/* Saves the files of the single-stream backup in `directory` under DIRECTORY.kept, with a warning. If the
+ * file system has hard links, the files also stay in `directory`. */
 void backup_keep_files_of(const char *directory, const char *lacks);
 
 #endif

@@ -42,7 +42,8 @@ slice bucket_call(enum bucket_kind kind, const char *name, const char *verb, sli
                     cli_format("STREAM.%s.%s", verb, bucket_stream(kind, name)), body);
 }
 
-/* A marker has a time to live of its own, which the stream must allow. */
+/* Returns the configuration with the command's flags applied. --marker-ttl also sets allow_msg_ttl, because a
+ * delete marker has its own TTL. */
 static slice with_flags(slice config)
 {
     config = stream_fit_window(flags_apply(config), "ttl");

@@ -6,7 +6,7 @@
 #include "server/cli/cli.h"
 
 #define BUCKET_NAME_BYTES "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
-/* A bucket's stream has its name after this prefix. */
+/* The name of a bucket's stream is one of these prefixes, followed by the bucket's name. */
 #define KV_PREFIX     "KV_"
 #define OBJECT_PREFIX "OBJ_"
 
@@ -14,7 +14,7 @@ enum { BUCKET_HISTORY_MAX = 64 };
 enum bucket_kind { BUCKET_KV, BUCKET_OBJECTS };
 
 bool bucket_name_is_valid(const char *name);
-/* Returns the first operand, which must be such a name. */
+/* Returns the first operand, and fails if it is not a valid bucket name. */
 const char *bucket_operand(void);
 const char *bucket_stream(enum bucket_kind, const char *name);
 /* Returns the stream configuration of a new bucket without limits. */
@@ -22,7 +22,8 @@ slice bucket_config(enum bucket_kind, const char *name);
 /* Sends "STREAM.VERB.<its stream>", and returns the reply, which holds no error. */
 slice bucket_call(enum bucket_kind, const char *name, const char *verb, slice body);
 
-/* These run a command on the bucket that the first operand names, or for the list on all. */
+/* These functions run a command on the bucket that the first operand names. bucket_print_list covers all
+ * buckets. */
 void bucket_add(enum bucket_kind);
 void bucket_edit(enum bucket_kind);
 void bucket_print_info(enum bucket_kind);

@@ -12,7 +12,8 @@
 
 enum { LINE_MAX_BYTES = 2048, SCOPES_MAX = 8 };
 
-static struct arena *scopes[SCOPES_MAX]; /* all stay reachable, for leak checkers */
+/* The arenas of all open scopes. The array keeps them reachable for leak checkers. */
+static struct arena *scopes[SCOPES_MAX];
 static size_t depth;
 
 __attribute__((format(printf, 1, 0))) static void print_line(const char *fmt, va_list args)
@@ -36,7 +37,8 @@ const char *cli_add_to_failure(const char *text)
 
 void cli_fail(enum cli_exit code, const char *fmt, ...)
 {
-    static int first_code; /* A failure while undoing does not hide the first. */
+    /* The exit code of the first failure, which a second failure during the undo must not replace. */
+    static int first_code;
     va_list args;
     interrupt_check();
     first_code = first_code != 0 ? first_code : (int)code;

@@ -2,7 +2,9 @@
  *
  * The program has one thread. No function of this directory returns an error that it can explain: it calls
  * cli_fail, which prints one line and ends the process. Memory comes from an arena and lives until the
- * process exits, or until the enclosing scope ends. */
+ * process exits, or until the enclosing scope ends.
+ *
+ * Tests: commands, commands_everyday, commands_risks, client_js_commands */
 #ifndef SERVER_CLI_CLI_H
 #define SERVER_CLI_CLI_H
 
@@ -30,7 +32,7 @@ __attribute__((noreturn, format(printf, 2, 3))) void cli_fail(enum cli_exit code
 /* Appends a static text to the message of any later failure, or nothing for NULL. Returns the text that it
  * replaces. */
 const char *cli_add_to_failure(const char *text);
-/* Prints the same way without exiting. */
+/* Prints a line as cli_fail does, without exiting. */
 __attribute__((format(printf, 1, 2))) void cli_note(const char *fmt, ...);
 
 /* Returns zeroed memory. */

@@ -9,7 +9,8 @@
 
 #include <stdlib.h>
 
-#define GATHER_PAUSE (NS_PER_SECOND / 2) /* without a further reply, all servers that run have answered */
+/* After this time without a further reply, all running servers are assumed to have replied. */
+#define GATHER_PAUSE (NS_PER_SECOND / 2)
 #define NEEDS_SYSTEM "; this needs a user of the system account"
 
 enum { SERVERS_MAX = 4096, API_INVALID_JSON = 10025, API_NO_JETSTREAM = 10039, API_PEER_REMAP = 10075 };
@@ -40,7 +41,7 @@ static const struct flag cancel_flags[] = {
     {"account", FLAG_TEXT, "NAME", NULL, "the stream's account, for a user of the system account"},
     FLAGS_END};
 
-/* Only the system account's users get any reply to this. */
+/* Only users of the system account get a reply to the IDZ request. */
 void cluster_need_system_account(void)
 {
     struct nats_message m;
@@ -109,7 +110,8 @@ static slice state_of(slice reply, slice group)
     return slice_str(json_get_text(group, "leader").len > 0 ? "not a member" : "running");
 }
 
-/* A reply with an error has no counts, and 0 would say that the server is empty. */
+/* Formats a count from a server's reply. A reply with an error gives "-", because 0 would suggest that the
+ * server is empty. */
 static slice count_of(slice reply, const char *path, slice (*format)(int64_t))
 {
     return json_get(reply, "error").len > 0 ? SLICE_LIT("-") : format(json_get_int(reply, path));
@@ -183,13 +185,14 @@ static void run_step_down(void)
     output_line("The leader of %.*s has stepped down", CLI_S(what));
 }
 
-/* Sends a request that takes streams off a server. Unless the flag `waiver` is on, the meta leader first
- * checks the copies. A leader without that check refuses the unknown field. */
+/* Sends a request that takes streams off a server. Unless the flag named by `waiver` is on, the meta leader
+ * first checks the streams' replicas. A leader that lacks this check refuses the unknown field. */
 static void leave_server(slice subject, slice body, const char *waiver, const char *advice)
 {
     slice reply =
         api_try(subject, flag_on(waiver) ? body : json_set(body, "midge_keep_copies", SLICE_LIT("true")));
-    if (api_error(reply) == API_PEER_REMAP && flag_on(waiver)) /* The leader has `keep_last_copies`. */
+    /* The meta leader is configured with `keep_last_copies`, so the check must be turned off explicitly. */
+    if (api_error(reply) == API_PEER_REMAP && flag_on(waiver))
         reply = api_try(subject, json_set(body, "midge_keep_copies", SLICE_LIT("false")));
     if (api_error(reply) == API_PEER_REMAP)
         cli_fail(CLI_FAILED, "server %s: %.*s. Nothing was changed: %s with --%s", operand(0),

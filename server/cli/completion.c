@@ -1,4 +1,5 @@
-/* midge completion: the shells' scripts (cmake/package/), and the words that they ask for. */
+/* midge completion: prints the shells' scripts (cmake/package/), and the candidate words that those scripts
+ * request. */
 #include "server/cli/api.h"
 #include "server/cli/bucket.h"
 #include "server/cli/commands.h"
@@ -71,8 +72,9 @@ static const char *stream_prefix_of(const struct command *group, const struct co
     return names_have("STREAM [STREAM]", word) ? "" : NULL;
 }
 
-/* The line NO_FILES tells the shell that no file belongs here. The names are those of the server that the
- * variables or the selected context name, so none are printed if the line chooses another. */
+/* Prints the names of the streams with this prefix, or of the consumers of `stream`. The line NO_FILES tells
+ * the shell not to complete file names. The names come from the server of the environment variables or the
+ * selected context, so none are printed if the command line may choose another server. */
 static void print_names(const char *prefix, const char *stream, bool line_connects)
 {
     puts(NO_FILES);
@@ -85,7 +87,7 @@ static void print_names(const char *prefix, const char *stream, bool line_connec
          json_next(&w);) {
         slice name = json_get_text(w.value, "");
         if (slice_starts(name, slice_str(prefix)) &&
-            bucket_name_is_valid(cli_str(name))) /* Others need quotes. */
+            bucket_name_is_valid(cli_str(name))) /* Names with other characters would need shell quoting. */
             output_line("%.*s", CLI_S(slice_from(name, strlen(prefix))));
     }
 }
@@ -93,14 +95,15 @@ static void print_names(const char *prefix, const char *stream, bool line_connec
 static void run_next(void)
 {
     const struct command *top = arguments_top(), *c = top, *group = top;
-    const char *first = NULL; /* operand */
+    const char *first = NULL; /* The first operand. */
     size_t given = 0;
     bool line_connects = false;
     const struct flag *open = NULL; /* the flag whose value comes next */
     for (size_t i = 0; i < operand_count() && c != NULL; i++) {
         const char *word = operand(i);
         if (open != NULL) {
-            open = strcmp(word, "=") == 0 ? open : NULL; /* bash makes a word of the sign */
+            /* bash passes the equals sign as a word of its own. */
+            open = strcmp(word, "=") == 0 ? open : NULL;
         } else if (word[0] == '-') {
             const struct flag *f = flag_of(c, word);
             open = f != NULL && f->value != NULL ? f : NULL;

@@ -25,7 +25,8 @@ enum {
 #define RECONNECT_PAUSE (NS_PER_SECOND / 2)
 #define PLAIN_SLEEP     (NS_PER_SECOND / 100)
 #define ABSENCE_MAX     NS_PER_SECOND
-#define SILENCE_MAX     (30 * NS_PER_SECOND) /* then a PING asks whether the server is still there */
+/* After this time without input, a PING checks that the server is still there. */
+#define SILENCE_MAX (30 * NS_PER_SECOND)
 
 #define VIOLATION "Permissions Violation"
 
@@ -40,14 +41,15 @@ struct kept {
 };
 
 static struct connection {
-    struct cli_socket own, *lent; /* The second is used instead while it is not NULL. */
-    const char *urls;             /* NULL: those of the settings */
+    /* The caller's socket `lent` is used instead of `own` while it is not NULL. */
+    struct cli_socket own, *lent;
+    const char *urls; /* The server URLs, or NULL for those of the settings. */
     bool ignores_tls_options;
     char address[ADDRESS_MAX];
     bool open, logged_in, reconnects, expects_denial, has_grants;
     int64_t attended; /* the last time at which the command read from the socket */
     struct codec_server parser;
-    struct codec_out in, out; /* on the heap; `in` is parsed from `at` on */
+    struct codec_out in, out; /* Heap buffers. The unparsed input begins at offset `at` of `in`. */
     size_t at;
     struct codec_info info;
     uint8_t *info_strings;
@@ -55,7 +57,8 @@ static struct connection {
         char *subject, *queue;
     } subs[SUBS_MAX + 1]; /* by sid */
     char *inbox;
-    char named_prefix[PREFIX_MAX + 1]; /* of inboxes, from the INFO after the login */
+    /* The inbox prefix that the server has named in the INFO after the login. */
+    char named_prefix[PREFIX_MAX + 1];
     unsigned long long inboxes;
     struct kept *kept, *last_kept;
     size_t kept_bytes;
@@ -175,7 +178,7 @@ static bool take_info(slice json)
     return true;
 }
 
-/* Returns the next INFO, PONG or message, and answers PINGs on the way. */
+/* Returns the next INFO, PONG or message, and replies to PINGs meanwhile. */
 static enum outcome receive(struct nats_message *m, int64_t deadline)
 {
     for (;;) {
@@ -186,8 +189,8 @@ static enum outcome receive(struct nats_message *m, int64_t deadline)
         bool is_message = rc == CODEC_EVENT && (e.kind == CODEC_SERVER_MSG || e.kind == CODEC_SERVER_HMSG);
         if (rc == CODEC_ERROR || (is_message && e.msg.size > MESSAGE_MAX))
             return broken("the peer does not speak the NATS client protocol");
-        if (rc == CODEC_MORE ||
-            (is_message && !e.msg.payload_complete)) { /* it is parsed again from its start */
+        /* An incomplete event is parsed again from its start after the next read. */
+        if (rc == CODEC_MORE || (is_message && !e.msg.payload_complete)) {
             enum outcome o =
                 nc.out.len > 0 && !write_queued() ? broken(current_socket()->error) : fill(deadline);
             if (o != GOT_MESSAGE)
@@ -409,9 +412,9 @@ static void recover(void)
 
 static void keep(const struct nats_message *m);
 
-/* A command that has waited for a pager, a person or a disk has left the server's PINGs unanswered. A server
- * that has closed the connection for that has processed all that was sent before, so another connection can
- * take over. */
+/* Reads pending input after the command has not read for ABSENCE_MAX. While it waited for a pager, the user
+ * or a disk, the server's PINGs got no reply. If the server has closed the connection as stale, it has
+ * processed all that was sent before, so this function simply reconnects. */
 static void attend(void)
 {
     struct nats_message m;

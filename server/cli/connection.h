@@ -19,17 +19,19 @@ enum { STATUS_DENIED = 403, STATUS_NO_RESPONDERS = 503, CONNECTION_INBOX_SID = 1
 /* Received messages live in the scope in which they were received. */
 struct nats_message {
     slice subject, reply, headers, payload;
-    unsigned status; /* of the header block; 0: none */
+    unsigned status; /* The status code of the header block, or 0. */
     slice description;
     unsigned sid;
 };
 
 /* Connects to the first server that accepts the login. With `login` false it stops after a server's INFO if
- * that server wants credentials or TLS, and verifies a certificate only if the settings demand TLS. Returns
- * NULL, or the last refusal, or else the last failure. */
+ * that server requires credentials or TLS, and verifies a certificate only if the settings demand TLS.
+ * Returns NULL on success. Otherwise it returns the last login refusal or, if there was none, the last
+ * connection error. */
 const char *connection_try(bool login);
 bool connection_is_logged_in(void);
-/* Returns the prefix of the settings, or else the one that the server names for this user, or "_INBOX". */
+/* Returns the inbox prefix from the settings, or else the one that the server names for this user, or
+ * "_INBOX". */
 const char *connection_inbox_prefix(void);
 /* Returns whether the server says that this user has grants. */
 bool connection_has_grants(void);
@@ -38,8 +40,8 @@ void connection_close(void);
  * arrived after the login. */
 struct cli_socket;
 slice connection_open_another(struct cli_socket *);
-/* Closes the connection. The next one goes to these servers instead of the settings'. The text is lent.
- * With `ignores_tls_options`, it uses TLS only if a URL or the server demands that. */
+/* Closes the connection, and makes the next one go to `urls` instead of the configured servers. The text is
+ * borrowed. With `ignores_tls_options`, TLS is used only if a URL or the server demands it. */
 void connection_use(const char *urls, bool ignores_tls_options);
 /* Returns whether the connection uses TLS. */
 bool connection_is_secure(void);
@@ -52,7 +54,8 @@ int64_t connection_max_payload(void);
 slice connection_read_payload(const char *path);
 /* From here on a lost connection is opened again, with its subscriptions, for up to CONNECTION_OUTAGE_MAX. */
 void connection_keep(void);
-/* While this is on, a permissions violation is a reply with STATUS_DENIED to the request that is awaited. */
+/* While this is on, a permissions violation is returned as a reply with STATUS_DENIED to the pending
+ * request. */
 void connection_expect_denial(bool on);
 const struct codec_info *connection_info(void);
 

@@ -218,7 +218,7 @@ static void print_info(slice info)
     print_members("Ordering", json_get(info, "midge_ordering"));
     print_members("Dead letters", json_get(info, "midge_dead_letter"));
     print_members("Stuck message", json_get(info, "midge_stuck"));
-    if (json_get(info, "midge_problems").len == 0) /* Release 0.5.0 has only this member. */
+    if (json_get(info, "midge_problems").len == 0) /* A server of release 0.5.0 sends only `midge_problem`. */
         output_field("Problem", json_get_text(info, "midge_problem"));
     for (struct json_walk w = json_walk_of(json_get(info, "midge_problems")); json_next(&w);)
         output_field("Problem",
@@ -231,7 +231,8 @@ static void print_info(slice info)
     api_print_cluster(info);
 }
 
-/* Sends `config` with the expiry of a new dead-letter subject. Returns the reply, which may hold an error. */
+/* Creates or updates the consumer with `config`, to which it adds the expiry for a newly set dead-letter
+ * subject (pin_expiry). Returns the reply, which may hold an error. */
 static slice put(slice before, slice config, const char *action)
 {
     if (api_needs_midge(config))
@@ -275,7 +276,8 @@ static void run_add(void)
         json_set(json_set(config, "name", name), "durable_name", flag_on("ephemeral") ? SLICE_EMPTY : name);
     operand_name(0, "stream");
     slice pinned = pin_new_settings(SLICE_EMPTY, config), info = put(SLICE_EMPTY, pinned, "create");
-    /* A repeated command must match a consumer that exists without the expiry, or also without the pin. */
+    /* Repeating the command must succeed even if the existing consumer lacks the added expiry, or the added
+     * pin too. So the request is retried without them. */
     if (api_error(info) == JS_ERR_CONSUMER_ALREADY_EXISTS &&
         !slice_eq(pin_expiry(operand(0), SLICE_EMPTY, pinned), pinned))
         info = put(pinned, pinned, "create");
@@ -285,7 +287,8 @@ static void run_add(void)
     note_mistakes(SLICE_EMPTY, config);
 }
 
-/* Only a narrower filter needs the right to the stream's info. */
+/* Returns the risks of the changes. The stream's info is requested only if the filter narrows, so other edits
+ * need no permission for it. */
 static struct risks risks_of(const struct config_changes *changes, slice info)
 {
     slice stream = risks_filter_narrows(changes)
@@ -357,7 +360,8 @@ static void run_ls(void)
     output_table_print(&t, "No consumers");
 }
 
-/* The message is printed and flushed before its ack, so a failed write loses nothing. */
+/* Prints a pulled message and acknowledges it as the flags say. The output is flushed before the ack, so a
+ * failed write loses nothing. */
 static void take(const struct nats_message *m, bool acks)
 {
     struct codec_ack_reply place = {.delivered = 0};
@@ -422,7 +426,9 @@ static void run_next(void)
     int64_t wait = settings_get()->timeout, most = json_get_int(config, "max_expires"),
             count = flag_number("count", 1);
     wait = most > 0 && most < wait ? most : wait;
-    connection_subscribe(inbox, NULL); /* a delivery has the subject of its message, not of the inbox */
+    /* A delivery has the subject of its message, not of the inbox, so it needs a subscription of its own to
+     * be recognized. */
+    connection_subscribe(inbox, NULL);
     for (int64_t n = 0; n < count || count < 0; n++) {
         struct arena *outer = cli_scope_begin();
         struct nats_message m;
@@ -458,7 +464,8 @@ static void run_resume(void)
 
 static void run_reset(void)
 {
-    call("INFO", SLICE_EMPTY); /* nobody answers a reset of an unknown consumer */
+    /* Check that the consumer exists, because a reset of an unknown consumer gets no reply. */
+    call("INFO", SLICE_EMPTY);
     question_confirm("reset %.*s, which forgets its acks or skips messages", CLI_S(named()));
     slice reply = call("RESET", flags_apply(SLICE_LIT("{}")));
     output_line("Consumer %s > %s goes on at message %lld", operand(0), operand(1),
@@ -472,7 +479,8 @@ static void need_midge(void)
         cli_fail(CLI_FAILED, "%.*s: dead letters need a midge server", CLI_S(named()));
 }
 
-/* The empty key is a key like any other. Only a request without the member means all keys. */
+/* Returns the request body with the value of --key. The empty key is a key like any other: only a request
+ * without the member means all keys. */
 static slice keyed_request(void)
 {
     slice request = flags_apply(SLICE_LIT("{}"));
@@ -480,7 +488,8 @@ static slice keyed_request(void)
                              : request;
 }
 
-/* One request works for two seconds at most, and says where the next one goes on. */
+/* The server works on one request for two seconds at most, and its reply says where the next request
+ * continues. */
 static void run_redrive(void)
 {
     int64_t most = flag_number("count", INT64_MAX), redriven = 0, left = 0, skipped = 0;
@@ -533,7 +542,8 @@ static void run_release(void)
     output_line("Messages released by %s > %s: %lld", operand(0), operand(1), (long long)released);
 }
 
-/* Returns the end of the question before a deletion. It is empty unless the stream has interest retention. */
+/* Returns the end of the confirmation prompt for a deletion, which names the messages that go with the
+ * consumer. It is empty unless the stream has interest retention. */
 static slice removed_with_consumer(void)
 {
     slice info =

@@ -24,7 +24,7 @@ enum member_kind { PLAIN, PATH, SECRET };
 static const struct member {
     const char *flag, *variable, *key, *label;
     enum member_kind kind;
-    bool names_user; /* It decides who logs in. */
+    bool names_user; /* The member determines which user logs in. */
 } members[] = {
     {"description", NULL, "description", "Description", PLAIN, false},
     {"server", "NATS_URL", "url", "Servers", PLAIN, false},
@@ -79,7 +79,7 @@ static void save(const char *path, slice bytes)
     path_check(rename(partial, path) == 0, "replace", path);
 }
 
-/* NULL selects none. */
+/* Selects the named context, or none if `name` is NULL. */
 static void select_context(const char *name)
 {
     const char *before = settings_name_in(SELECTED);
@@ -101,7 +101,7 @@ static bool is_selected(const char *name)
     return slice_eq_str(slice_str(settings_name_in(SELECTED)), name);
 }
 
-/* A context is used from any directory. */
+/* Returns the path as an absolute one, because a context is used from any directory. */
 static const char *absolute(const struct member *m, const char *path)
 {
     char here[PATH_MAX];
@@ -112,7 +112,8 @@ static const char *absolute(const struct member *m, const char *path)
     return path_in(here, path);
 }
 
-/* The `nats` tool knows a token's file only as a reference in `token`. */
+/* Returns the context with the member set to `text`. A token file is also stored as a reference in `token`,
+ * which is the only form that the `nats` tool knows. */
 static slice with_member(slice context, const struct member *m, const char *text)
 {
     text = m->kind == PATH ? absolute(m, text) : text;
@@ -144,7 +145,8 @@ static slice without_login_in_url(slice context)
                           json_of_text(url_login_remove(json_get_text(context, "url"), false)));
 }
 
-/* Returns the context with the login of its URL as members. That login wins over those members. */
+/* Returns the context with the login in its URL moved to the members `user` and `password`, which it
+ * overrides. */
 static slice with_login_from_url(slice context)
 {
     const struct url_login login = login_in_url(context);
@@ -196,15 +198,15 @@ static slice with_options(slice context)
     return context;
 }
 
-/* Returns whether the variable is absent, or repeats the member. */
+/* Returns whether the environment variable is unset, or equals the context's member. */
 static bool agrees(slice context, const char *key, const char *variable)
 {
     return settings_variable(variable) == NULL ||
            slice_eq_str(json_get_text(context, key), settings_variable(variable));
 }
 
-/* A shell's variables may be those of another system. So they complete a context and renew its password, but
- * never change its server or its user. */
+/* Returns whether the member may be set from its environment variable. The variables may be meant for another
+ * NATS system, so they complete a context and renew its password, but never change its server or its user. */
 static bool takes_variable(slice context, const struct member *m)
 {
     bool has_user = false, is_free = json_get_text(context, m->key).len == 0;

@@ -22,10 +22,11 @@ struct server_url dial_parse_url(slice text)
     struct http_url *u = cli_alloc(sizeof *u);
     if (!slice_eq_str(scheme, "nats") && !slice_eq_str(scheme, "tls"))
         cli_fail(CLI_USAGE, "a server's URL must begin with nats:// or tls://, not %.*s://", CLI_S(scheme));
-    const char *wrong = /* the authority has the same syntax in both */
+    const char *wrong = /* A NATS URL's authority has the same syntax as an HTTP URL's. */
         http_url_parse(cli_format("http://%.*s", CLI_S(parts.rest)), u);
     if (wrong != NULL)
-        cli_fail(CLI_USAGE, "a server's URL is not valid: %s", wrong); /* the text may hold a password */
+        /* The URL is not printed, because it may hold a password. */
+        cli_fail(CLI_USAGE, "a server's URL is not valid: %s", wrong);
     struct server_url url = {.host = u->host,
                              .port = u->port_given ? u->port : DEFAULT_PORT,
                              .tls = slice_eq_str(scheme, "tls"),
@@ -120,7 +121,8 @@ slice dial_connect_line(const struct server_url *url, const struct codec_info *i
         slice text = secret_read(s->creds, "--creds");
         const char *shown = secret_shown(s->creds, "--creds");
         c.jwt = jwt_in_file(text, NULL);
-        if (memchr(slice_ptr(c.jwt), '.', c.jwt.len) == NULL) /* it may be a seed, which must not be sent */
+        /* A text without a dot may be a seed, which must not be sent. */
+        if (memchr(slice_ptr(c.jwt), '.', c.jwt.len) == NULL)
             cli_fail(CLI_USAGE, "%s has no JWT; for a seed alone, use --nkey", shown);
         sign(&c, info->nonce, text, shown);
     } else if (s->nkey != NULL) {

@@ -58,7 +58,8 @@ static void print_event(const struct nats_message *m)
     slice line =
         cli_format("[%.*s] %s", CLI_S(output_time(time.len > 0 ? time : json_get_text(json_of_time(0), ""))),
                    last != NULL ? last + 1 : cli_str(m->subject));
-    /* Each request has an audit, whose whole reply would bury the other events. */
+    /* Every API request has an audit event, which is shortened because its full reply would bury the other
+     * events. */
     bool is_brief = flag_on("short") || (last != NULL && strcmp(last, ".api_audit") == 0 && !flag_on("all"));
     for (size_t i = 0; is_brief && i < sizeof brief / sizeof brief[0]; i++) {
         slice value = json_get(m->payload, brief[i]);

@@ -18,12 +18,12 @@ FILE *file_create(const char *path);
 void file_append(FILE *, slice bytes, const char *path);
 /* Fsyncs and closes the file. */
 void file_finish(FILE *, const char *path);
-/* Does all three. */
+/* Creates the file, writes the bytes, fsyncs and closes it. */
 void file_put(const char *path, slice bytes);
 
 void directory_sync(const char *path);
-/* Keeps writers out until the process ends, and with `writes` readers too. A file system that cannot lock a
- * directory still takes backups. */
+/* Locks the directory until the process ends: exclusively with `writes`, otherwise shared. If the file system
+ * cannot lock a directory, it prints a note and continues. */
 void directory_lock(const char *path, bool writes);
 /* Returns the sorted names of the entries without "." and "..", and then NULL. */
 const char **directory_list(const char *path);

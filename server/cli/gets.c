@@ -50,7 +50,7 @@ size_t gets_next(struct gets *g, size_t most, slice **messages)
         int64_t seq = json_get_int(message, "seq");
         if (seq < 1)
             break;
-        if (seq < g->next) /* An earlier request has found it too. */
+        if (seq < g->next) /* An earlier request has returned the same message. */
             continue;
         g->next = api_sum(seq, 1);
         g->largest = message.len > g->largest ? message.len : g->largest;

@@ -10,9 +10,11 @@
 struct gets {
     const char *stream;
     slice filter;
-    int64_t next;   /* the first sequence that has not been read */
-    size_t width;   /* the requests of the next batch; starts at 0 */
-    size_t largest; /* bytes of a reply; starts at the size of one that the caller has seen */
+    int64_t next; /* the first sequence that has not been read */
+    size_t width; /* The number of requests in the next batch. It starts at 0. */
+    /* The size of the largest reply in bytes. The caller initializes it with the size of a reply that it has
+     * seen. */
+    size_t largest;
 };
 
 /* Reads up to `most` further messages, and returns their number. *messages then has their JSON objects in

@@ -20,7 +20,7 @@ const struct flag health_flags[] = {
     FLAGS_END,
 };
 
-/* A failed check has a body too, which http_fetch drops. */
+/* Repeats the request and returns the body of the error response, which http_fetch drops. */
 static slice read_failure(struct http_request request)
 {
     struct http_connection *connection = http_connection_new();
@@ -34,8 +34,8 @@ static slice read_failure(struct http_request request)
     return body;
 }
 
-/* Both checks return NULL, or what is wrong. This one also sets *reply, after a failure only if it `is_last`.
- */
+/* Checks /healthz on the monitoring port. Returns NULL if the server is healthy, and otherwise the reason.
+ * Sets *reply to the body; after a failure it fetches the body only if `is_last`. */
 static const char *check_monitoring(const char *url, bool is_last, enum cli_exit *code, slice *reply)
 {
     const struct url parts = url_read(slice_str(url), URL_SERVER);
@@ -64,7 +64,8 @@ static const char *check_monitoring(const char *url, bool is_last, enum cli_exit
                               CLI_S(why.len > 0 ? why : SLICE_LIT("the server's log says why"))));
 }
 
-/* Returns the reply that lists the problems, or an empty slice. A user may lack the right to ask. */
+/* Returns the reply that lists the problems, or an empty slice. The user may lack the permission for the
+ * request. */
 static slice request_problems(void)
 {
     struct nats_message m;
@@ -78,7 +79,7 @@ static slice request_problems(void)
     return has_reply && m.status == 0 ? m.payload : SLICE_EMPTY;
 }
 
-/* They go to standard error, so that scripts can still compare the output with "ok". */
+/* Prints the problems to standard error, so that scripts can still compare the output with "ok". */
 static void print_problems(slice reply)
 {
     for (struct json_walk w = json_walk_of(json_get(reply, "midge_problems")); json_next(&w);)
@@ -87,7 +88,8 @@ static void print_problems(slice reply)
                  CLI_S(json_get_text(w.value, "advice")));
 }
 
-/* Without credentials a server that wants some can show only its INFO. */
+/* Checks the client port. Returns NULL if the server is healthy, and otherwise the reason. If the server
+ * requires credentials and the command has none, only its INFO is checked. */
 static const char *check_client_port(enum cli_exit *code)
 {
     const struct settings *s = settings_get();
@@ -105,7 +107,7 @@ static const char *check_client_port(enum cli_exit *code)
     if (!info->jetstream || !connection_is_logged_in())
         return NULL;
     int64_t deadline = connection_deadline(), soon = cli_now() + NS_PER_SECOND;
-    connection_expect_denial(!login); /* A no_auth_user may lack the right. */
+    connection_expect_denial(!login); /* A no_auth_user may lack the permission for this request. */
     if (!connection_request(api_subject(SLICE_LIT("INFO")), SLICE_EMPTY, SLICE_EMPTY, &m,
                             flag_given("wait") && soon < deadline ? soon : deadline) ||
         (m.status != 0 && m.status != STATUS_DENIED))

@@ -80,8 +80,9 @@ static void man_flags(const struct flag *f)
     }
 }
 
-/* A long table that several commands share is printed with the first of them. Returns that command, or NULL
- * if it has printed the table. `named` is what it returned for the command's other table. */
+/* Prints a table of flags. A long table that several commands share is printed only with the first of them.
+ * Returns that command's path, or NULL if this call has printed the table. `named` is the result for the
+ * command's other table. */
 static const char *man_table(const struct flag *table, const char *path, const char *named)
 {
     enum { SHARED_MIN = 6 };

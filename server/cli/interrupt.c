@@ -19,7 +19,8 @@ void interrupt_undo_with(void (*undo)(void))
     pending_undo = undo;
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
         struct sigaction before, now = {.sa_handler = undo != NULL ? on_signal : SIG_DFL};
-        if (sigaction(numbers[i], NULL, &before) == 0 && before.sa_handler != SIG_IGN) /* as under nohup */
+        /* A signal that is ignored, as under nohup, stays ignored. */
+        if (sigaction(numbers[i], NULL, &before) == 0 && before.sa_handler != SIG_IGN)
             sigaction(numbers[i], &now, NULL);
     }
     if (undo == NULL)

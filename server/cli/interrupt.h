@@ -6,9 +6,9 @@
  * SIGTERM, SIGHUP and SIGPIPE only take effect in interrupt_check. A repeated signal does not cut the
  * function short, because timeout(1) sends two; each of its requests has a timeout. */
 void interrupt_undo_with(void (*undo)(void));
-/* If a signal has come, runs that function and ends the process with the signal. */
+/* If a signal has arrived, runs the undo function and ends the process with that signal. */
 void interrupt_check(void);
-/* Runs that function, if it is set. cli_fail calls it. */
+/* Runs the undo function, if one is set. cli_fail calls this. */
 void interrupt_undo(void);
 /* Flushes stdout between steps that must not be left half done. From now on a closed pipe or terminal does
  * not end the process. The next output_flush reports the error, at the latest when the command ends. */

@@ -29,7 +29,7 @@ slice json_read_file(const char *path, size_t most, enum cli_exit code);
 /* Returns the JSON of a member, or an empty slice if it is absent or null. An empty path names `json` itself.
  */
 slice json_get(slice json, const char *path);
-/* The same for one key, which may contain dots. */
+/* Like json_get, for one key, which may contain dots. */
 slice json_get_key(slice object, slice key);
 /* These return an empty text, 0 or false for a member that is absent or has another type. */
 slice json_get_text(slice json, const char *path);
@@ -44,8 +44,8 @@ slice json_get_list(slice json, const char *path);
  * Here a path has at most two keys, and the second may contain dots. */
 slice json_set(slice object, const char *path, slice value);
 slice json_set_key(slice object, slice key, slice value);
-/* Returns a copy of the array, or of [] for an empty slice, with one more element. A loop over input uses a
- * json_list instead, because each copy stays in the scope. */
+/* Returns a copy of the array, or of [] for an empty slice, with one more element. In a loop use a json_list
+ * instead, because each copy stays allocated until the scope ends. */
 slice json_push(slice array, slice value);
 /* Returns a copy of the object in which the members of `changes` replace its own. */
 slice json_merge(slice object, slice changes);

@@ -117,8 +117,8 @@ static slice with_ttl(slice headers)
     return cli_format("%.*sNats-TTL: %.*s\r\n\r\n", CLI_S(lines), CLI_S(ns > 0 ? output_duration(ns) : ttl));
 }
 
-/* Returns the reply, which may hold an error. In a domain or an import, a put goes through the API's prefix.
- */
+/* Publishes a value for the key that the operands name. Returns the reply, which may hold an error. In a
+ * JetStream domain or through an import, the subject gets the API prefix. */
 static slice try_put(slice headers, slice value)
 {
     slice subject = subject_of(operand(1), false);
@@ -161,8 +161,9 @@ struct listed_key {
     char name[];
 };
 
-/* A key arrives more than once if it changes meanwhile, or if the reader resumes in the bucket's history.
- * Its last entry decides, so nothing is printed before the end. */
+/* The keys of a bucket, collected before any is printed. A key arrives more than once if it changes
+ * meanwhile, or if the reader resumes in the bucket's history. Its last entry decides whether it is
+ * listed. */
 struct listing {
     struct table by_name;
     struct listed_key *first, *last;
@@ -237,7 +238,7 @@ static void run_ls(void)
 
 static slice given_value(void)
 {
-    subject_of(operand(1), false); /* before the input is read */
+    subject_of(operand(1), false); /* Validate the key before the standard input is read. */
     return operand(2) != NULL ? slice_str(operand(2)) : connection_read_payload("-");
 }
 
@@ -279,8 +280,9 @@ static slice get_directly(slice subject, int64_t revision)
                       CLI_S(json_of_text(time)));
 }
 
-/* Returns the key's entry, which may mark a deletion, or an empty slice. It asks the stream's leader, so the
- * value is current. That needs the right to read every key, unlike a direct get. */
+/* Returns the key's entry, which may mark a deletion, or an empty slice. The request goes to the stream's
+ * leader, so the value is current. That needs the permission to read every key; a user without it falls back
+ * to a direct get. */
 static slice find_entry(int64_t revision)
 {
     slice subject = stored_subject_of(operand(1), false);
@@ -324,7 +326,8 @@ static void run_get(void)
     }
 }
 
-/* Returns an empty slice if the key's last revision is another one. 0 stands for none. */
+/* Puts the value only if the key's last revision is `revision`, where 0 means that the key has none. Returns
+ * the reply, or an empty slice if the revision differs. */
 static slice put_after(int64_t revision, slice value)
 {
     slice ack = try_put(
@@ -380,7 +383,8 @@ static void run_revert(void)
 /* Each purge ends at the key's marker, so a value that is put meanwhile stays. */
 static void run_compact(void)
 {
-    static struct listing keys; /* It stays reachable if a failure ends the process. */
+    /* Static, so that leak checkers find the keys reachable if a failure ends the process. */
+    static struct listing keys;
     long long deleted = 0, purged = 0;
     int64_t young = env_wall_ns(cli_env()) - flag_number("older-than", 1800 * NS_PER_SECOND);
     slice all = stored_subject_of(">", true), prefix = slice_first(all, all.len - 1);

@@ -18,7 +18,8 @@ int main(int argc, char **argv)
     static const struct command top = {"midge", "", NULL, NULL, NULL, "Talk to a NATS server.", commands};
     const char *name = strrchr(argv[0], '/') != NULL ? strrchr(argv[0], '/') + 1 : argv[0];
     int skipped = strcmp(name, "midge-cli") == 0;
-    if (fcntl(STDOUT_FILENO, F_GETFD) < 0) /* The socket would get its descriptor, and with it the output. */
+    /* The socket would otherwise get descriptor 1, and the output would go to the server. */
+    if (fcntl(STDOUT_FILENO, F_GETFD) < 0)
         cli_fail(CLI_FAILED, "the standard output is closed");
     const struct command *c = arguments_parse(argc - skipped, argv + skipped, &top, connection_flags);
     if (c->more_flags != no_connection && c->more_flags != saves_connection)

@@ -67,7 +67,8 @@ const struct flag reply_flags[] = {
     FLAGS_END,
 };
 
-/* A body from the standard input is sent as it is. */
+/* Returns the body of message number `n`: the operand with its templates filled in, or else the standard
+ * input unchanged. */
 static slice body_of(slice input, int64_t n)
 {
     return operand(1) != NULL ? template_fill(slice_str(operand(1)), n, NULL) : input;

@@ -1,4 +1,4 @@
-/* midge mqtt: lists and ends the lasting MQTT sessions of the user's account, through their JetStream
+/* midge mqtt: lists and ends the persistent MQTT sessions of the user's account, through their JetStream
  * records. */
 #include "server/cli/api.h"
 #include "server/cli/commands.h"
@@ -136,8 +136,8 @@ static slice filters_of(slice record)
     return json_list_end(&filters);
 }
 
-/* Sends a request about the session's queue (jetstream/mqtt_queues/wire.h). Returns "{}" if there is no
- * queue. *address caches where the queues listen, and is empty at first. */
+/* Sends a request about the session's queue (jetstream/mqtt_queues/wire.h), and returns the reply, or "{}" if
+ * there is no queue. *address caches the subject prefix of these requests, and is empty at first. */
 static slice ask_queue(slice *address, slice record, const char *member, const char *verb)
 {
     slice name = json_get_text(record, member);
@@ -185,8 +185,8 @@ static int64_t queued_for(const struct stored *session)
     return queued;
 }
 
-/* Finds the record of the client id with this hash. Its subject may have a domain; the server's own goes
- * first. */
+/* Finds the session record of the client ID with this hash. The record's subject may contain a JetStream
+ * domain; the server's own domain is tried first. */
 static bool find_record(slice hash, struct stored *session)
 {
     slice own = connection_info()->domain;
@@ -204,8 +204,9 @@ static bool has_record(slice name)
            (json_get(session.json, "queue").len > 0 || json_get(session.json, "queue_left").len > 0);
 }
 
-/* Moves `entry` to the next queue that no record names, and gives it the JSON of a record. `known` has the
- * names of queues that need no check, with a space after each. Returns false at the end. */
+/* Moves `entry` to the next queue that no session record names, and fills it with JSON in the form of such a
+ * record. `known` has the names of queues that need no check, with a space after each. Returns false at the
+ * end. */
 static bool next_orphan(struct subjects *queues, slice known, struct stored *entry)
 {
     struct queue_spec spec;
@@ -254,7 +255,8 @@ static void list_session(slice *address, const struct stored *session, const cha
                    CLI_S(json_of_text(id)), (long long)queued, CLI_S(filters), (long long)dropped, form));
 }
 
-/* Requests for queues and connections do not follow an import, and would reach those of our own account. */
+/* Fails if the API prefix is an import. Requests for queues and connections do not follow an import, and
+ * would reach the user's own account. */
 static void need_own_account(void)
 {
     if (settings_get()->api_imported)
@@ -297,7 +299,7 @@ static bool check_connections(slice reply, slice origin)
     return slice_eq(origin, slice_make(hash, sizeof hash));
 }
 
-/* Returns false for "no responders". Fails after the timeout. */
+/* Waits for the next CONNZ reply. Returns false for "no responders", and fails after the timeout. */
 static bool await_connections(slice inbox, struct nats_message *m)
 {
     if (!connection_await(inbox, m, connection_deadline()))
@@ -305,9 +307,10 @@ static bool await_connections(slice inbox, struct nats_message *m)
     return m->status != STATUS_NO_RESPONDERS;
 }
 
-/* Without a system account no server lists its connections. So this asks the one that wrote the record, which
- * replies only to a subject with the prefix of MQTT's own requests (mqtt/session/takeover.c). A session stays
- * open for a moment after its client has left. */
+/* Fails if the session is still open on the server that wrote its record. This replaces CONNZ, which needs a
+ * system account. That server replies only to a reply subject with the prefix of MQTT's own requests
+ * (mqtt/session/takeover.c). The request is repeated, because a session stays open for a moment after its
+ * client has left. */
 static void need_closed_session(slice id, slice origin)
 {
     enum { POLLS = 10 };
@@ -337,8 +340,8 @@ static void need_closed_session(slice id, slice origin)
         operand(0));
 }
 
-/* Asks the servers for the account's connections with this client ID. If the record shows no disconnect, the
- * server that wrote it must reply, or be gone. */
+/* Fails if any server has a connection of the account with this client ID. If the record shows no disconnect,
+ * the server that wrote it must reply, or be gone. */
 static void need_disconnected(slice id, slice record)
 {
     slice inbox = connection_inbox(), origin = json_get_text(record, "origin");
@@ -387,8 +390,9 @@ static bool has_other_member(const struct stored *membership)
     return false;
 }
 
-/* The last member deletes the group's consumer first, because only the membership leads to it. Any other
- * member checks again afterwards, because the rest may have left at the same time. */
+/* Removes a membership in a shared subscription. The last member deletes the group's consumer first, because
+ * only the membership record names that consumer. Any other member checks again afterwards, because the rest
+ * may have left at the same time. */
 static void leave_group(const struct stored *membership)
 {
     bool is_last = !has_other_member(membership);
@@ -399,7 +403,8 @@ static void leave_group(const struct stored *membership)
         delete_consumer("$MQTT_msgs", consumer_of(membership));
 }
 
-/* An orphaned queue has sequence 0. */
+/* Returns the session with this client ID, or fails. For an orphaned queue, which has no record, `seq` is
+ * 0. */
 static struct stored find_session(slice id)
 {
     char hash[QUEUE_NAME];
@@ -415,13 +420,15 @@ static struct stored find_session(slice id)
     cli_fail(CLI_NOT_FOUND, "there is no MQTT session %.*s", CLI_S(id));
 }
 
-/* Only a server can publish a will. This marks the session as over, with a reply subject that shows the write
- * to the servers (mqtt/takeover.c), and waits until one of them has ended it. */
+/* Ends a session that has a will, which only a server can publish. It marks the record as expired, with a
+ * reply subject that notifies the servers of the write (mqtt/takeover.c), and waits until a server has
+ * deleted the record. */
 static void end_with_will(struct stored *session)
 {
     enum { POLLS = 100 };
     int64_t connected = json_get_int(session->json, "connected");
-    if (!last_stored(SESSIONS, session->subject, session)) /* A closing connection may have saved it since. */
+    /* Read the record again, because a closing connection may have saved it meanwhile. */
+    if (!last_stored(SESSIONS, session->subject, session))
         return;
     if (json_get_int(session->json, "connected") != connected)
         cli_fail(CLI_FAILED, "the client %s has connected again", operand(0));
@@ -443,7 +450,7 @@ static void end_with_will(struct stored *session)
     }
 }
 
-/* The record goes last, so an interrupted command can be run again. */
+/* The session's record is deleted last, so an interrupted command can be run again. */
 static void run_rm(void)
 {
     need_own_account();

@@ -21,8 +21,8 @@ void output_message(slice headers, slice payload);
 /* Flushes stdout, and fails if it could not be written. */
 void output_flush(void);
 
-slice output_count(int64_t n);     /* a negative one is "unlimited" */
-slice output_size(int64_t bytes);  /* "1.5 MiB"; a negative one is "unlimited" */
+slice output_count(int64_t n);     /* A negative count gives "unlimited". */
+slice output_size(int64_t bytes);  /* Such as "1.5 MiB". A negative size gives "unlimited". */
 slice output_duration(int64_t ns); /* "1h30m" */
 slice output_latency(int64_t ns);  /* three digits, such as "1.25 ms" */
 slice output_time(slice rfc3339);  /* to the second; Go's zero time is "never" */
@@ -31,7 +31,7 @@ enum { TABLE_COLUMNS_MAX = 10 };
 
 struct output_table {
     size_t columns;
-    struct codec_out cells; /* of slices, row by row */
+    struct codec_out cells; /* An array of slices, row by row. */
 };
 
 /* `titles` has the column titles, with commas between them. */
@@ -43,7 +43,7 @@ void output_table_print(const struct output_table *t, const char *empty);
 
 /* Draws a bar on stderr if that is a terminal. A `total` of 0 is unknown. */
 void output_progress(uint64_t done, uint64_t total);
-/* The same for a share from 0 to 1, with a text. A negative share is unknown. */
+/* Like output_progress, for a fraction from 0 to 1, with a text. A negative fraction means unknown. */
 void output_progress_of(double share, slice text);
 void output_progress_end(void);
 

@@ -61,7 +61,7 @@ static void print_permissions(const struct permissions_config *p)
 
 static void print_user(const char *path, const char *name)
 {
-    static struct options *o; /* A failure ends the process, which needs no cleanup. */
+    static struct options *o; /* Static, so that the options need no cleanup if a failure ends the process. */
     o = server_config_load(path);
     for (size_t i = 0; i < o->user_count; i++) {
         const struct user_config *u = &o->users[i];

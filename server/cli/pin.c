@@ -38,7 +38,7 @@ static bool has_setting(slice config, const char *key)
     return json_get_key(json_get(config, "metadata"), slice_str(key)).len > 0;
 }
 
-/* In a bucket, values expire by design. */
+/* Key-value buckets are left out, because their values expire by design. */
 slice pin_expiry(const char *stream, slice before, slice after)
 {
     bool wanted = has_setting(after, "midge.dead_letter") && !has_setting(before, "midge.dead_letter") &&

@@ -15,8 +15,9 @@
 /* Applies --pin and --no-pin to `after`, the configuration that the flags have made of `before`. Without
  * either flag it pins a new or changed setting, unless `after` names midge.pin. */
 slice pin_new_settings(slice before, slice after);
-/* Returns a consumer's configuration `after`. If that has a dead-letter subject which `before` lacks, the
- * messages that max_age would remove become dead letters too, unless it says otherwise. */
+/* Returns the consumer configuration `after`. If `after` adds a dead-letter subject and has no
+ * midge.expire_after, that is set to "auto", so that the messages which max_age would remove become dead
+ * letters too. */
 slice pin_expiry(const char *stream, slice before, slice after);
 /* A server with `pin_settings` pins a configuration whose update omits a setting. Returns the configuration
  * to send once more if that has undone a removal in `sent`, and otherwise an empty slice. `info` is the

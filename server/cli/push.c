@@ -12,8 +12,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define LOOKUP_WAIT  (2 * NS_PER_SECOND) /* Some resolvers do not reply for an unknown account. */
-#define GATHER_PAUSE (NS_PER_SECOND / 4) /* without a further reply, all resolvers have answered */
+#define LOOKUP_WAIT (2 * NS_PER_SECOND) /* Some resolvers do not reply for an unknown account. */
+/* After this time without a further reply, all resolvers are assumed to have replied. */
+#define GATHER_PAUSE (NS_PER_SECOND / 4)
 
 static const struct flag flags[] = {
     {"dir d", FLAG_TEXT, "DIR", NULL, "the operator's directory (the current one)"},
@@ -50,7 +51,8 @@ static slice first_uncovered(const struct claim_revocations *own, const struct c
     return SLICE_EMPTY;
 }
 
-/* Compares the revoked users, and the deactivated importers of exports that overlap. */
+/* Returns a key that `theirs` revokes and `own` does not, or an empty slice. It compares the revoked users,
+ * and the revoked importers of overlapping exports. */
 static slice lost_revocation(const struct jwt *own, const struct jwt *theirs)
 {
     if (theirs == NULL || theirs->kind != JWT_ACCOUNT || own->kind != JWT_ACCOUNT)
@@ -66,7 +68,8 @@ static slice lost_revocation(const struct jwt *own, const struct jwt *theirs)
     return lost;
 }
 
-/* An old copy of the operator's directory would undo revocations, also after an edit has renewed its JWT. */
+/* Fails if the servers have a newer JWT of the account, or revocations that the local JWT lacks. A stale copy
+ * of the operator's directory would undo revocations, even after an edit has renewed its JWT. */
 static void refuse_if_older(const char *name)
 {
     char error[JWT_ERROR_MAX];
@@ -140,7 +143,8 @@ static void run_push(void)
         cli_fail(CLI_FAILED, "out of memory");
     settings_get();
     for (size_t i = 0; i < operand_count(); i++)
-        read_account(operand(i)); /* a mistyped name pushes nothing */
+        /* Read all accounts first, so that nothing is pushed if a name is mistyped. */
+        read_account(operand(i));
     for (size_t i = 0; i < operand_count(); i++)
         push(operand(i));
     if (operand_count() == 0)

@@ -20,7 +20,8 @@ bool question_is_skipped(void)
     return flag_on("force") && !(settings_get()->overrides_context && question_has_terminal());
 }
 
-/* A user who may not request its own info is named instead of its account. */
+/* Returns the description of the login's account for the prompt. If the user may not request its own info,
+ * the description names the user. */
 static slice account_of_login(void)
 {
     const struct settings *s = settings_get();

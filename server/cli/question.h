@@ -14,7 +14,7 @@ bool question_has_terminal(void);
 /* Returns if the question is skipped or the user agrees. Otherwise, and without a terminal, it fails. The
  * text continues "Really", and the question names the server and the account. */
 __attribute__((format(printf, 1, 2))) void question_confirm(const char *fmt, ...);
-/* The same for a change that involves no server. */
+/* Like question_confirm, for a change that involves no server. */
 __attribute__((format(printf, 1, 2))) void question_confirm_local(const char *fmt, ...);
 
 #endif

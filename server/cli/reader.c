@@ -20,12 +20,12 @@ struct reader {
     const struct reader_options *o;
     slice name, inbox;
     const char *policy;
-    char created[TIME_TEXT_MAX]; /* of the stream that `next` refers to */
-    bool again;                  /* it has had a consumer before */
-    int batch;                   /* messages of one pull */
+    char created[TIME_TEXT_MAX]; /* The creation time of the stream that `next` refers to. */
+    bool again;                  /* The reader has created a consumer before. */
+    int batch;                   /* The number of messages in one pull request. */
     int64_t active;              /* the time of the last message */
-    uint64_t delivered;          /* by this consumer */
-    uint64_t next; /* the stream sequence at which another consumer must start; 0: as the first */
+    uint64_t delivered;          /* The number of messages that the current consumer has delivered. */
+    uint64_t next; /* The stream sequence at which the next consumer must start, or 0 to start by `policy`. */
 };
 
 static slice call(const struct reader *r, const char *verb, slice rest, slice body)
@@ -68,7 +68,9 @@ static int64_t create_consumer(struct reader *r)
     connection_expect_denial(true);
     slice info = call(r, "CONSUMER.CREATE", SLICE_EMPTY, request);
     connection_expect_denial(false);
-    if (info.len == 0) { /* The user may be allowed only some filters. */
+    /* The user may be allowed to create consumers only with certain filters, so retry with the filter in the
+     * subject. */
+    if (info.len == 0) {
         unsigned long long id;
         env_random(cli_env(), &id, sizeof id);
         info = call(r, "CONSUMER.CREATE", cli_format(".%016llx.%.*s", id, CLI_S(r->o->filter)),
@@ -145,7 +147,7 @@ void reader_run(const struct reader_options *given)
             worked = worked || step == STEP_MORE;
         }
         connection_unsubscribe(sid);
-        /* If this request is lost, the consumer's inactivity removes it. */
+        /* If this request is lost, the server deletes the consumer after its inactive_threshold. */
         connection_publish(api_subject(cli_format("CONSUMER.DELETE.%s.%.*s", o->stream, CLI_S(r.name))),
                            connection_inbox(), SLICE_EMPTY, SLICE_EMPTY);
         failures = worked || r.delivered > 0 ? 0 : failures + 1;

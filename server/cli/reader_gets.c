@@ -36,7 +36,8 @@ static bool is_all_claimed(const struct reader_options *o, slice info)
     for (struct json_walk w = json_walk_of(consumers); json_next(&w);) {
         int64_t claimed =
             api_sum(json_get_int(w.value, "num_pending"), json_get_int(w.value, "num_ack_pending"));
-        if (json_get(w.value, "config.durable_name").len == 0) /* It may be another reader's. */
+        /* An ephemeral consumer may belong to another reader. */
+        if (json_get(w.value, "config.durable_name").len == 0)
             continue;
         if (claimed >= messages)
             return true;
@@ -54,7 +55,7 @@ static bool consumer_is_harmless(const struct reader_options *o, slice info)
            (slice_eq_str(retention, "interest") && is_all_claimed(o, info));
 }
 
-/* Returns an empty slice if there is no such message. */
+/* Returns the message that the request selects, or an empty slice if there is none. */
 static slice get(const struct reader_options *o, slice request)
 {
     slice suffix = cli_format("STREAM.MSG.GET.%s", o->stream);
@@ -80,7 +81,8 @@ static void start(struct position *p, slice info, const char *policy, int64_t se
                   : strcmp(policy, "by_start_time") != 0;
 }
 
-/* Passes the next message on. Returns false if there is none, and sets *done if the caller wants no more. */
+/* Gets the next message and passes it to the `each` callback. Returns false if there is none, and sets *done
+ * if the callback wants no more. */
 static bool step(struct position *p, bool *done)
 {
     const struct reader_options *o = p->o;
@@ -102,7 +104,8 @@ static bool step(struct position *p, bool *done)
     return true;
 }
 
-/* Starts again if the stream has been replaced. Returns whether a consumer can go on from here. */
+/* Restarts the reading if the stream has been replaced. Returns whether a consumer can safely take over from
+ * this position. */
 static bool check_stream(struct position *p)
 {
     slice info = ask(p->o, "STREAM.INFO", SLICE_EMPTY);
@@ -115,7 +118,8 @@ static bool check_stream(struct position *p)
     return p->lasts_to < p->next + (p->next == 0) && consumer_is_harmless(p->o, info);
 }
 
-/* A user with the rights of a consumer alone cannot read in any other way. */
+/* Returns whether the user lacks the permission for message gets, and so must read through a consumer. Fails
+ * if the stream is a work queue or has no consumers. */
 static bool must_use_consumer(const struct reader_options *o, slice info)
 {
     if (ask(o, "STREAM.MSG.GET", SLICE_LIT("{\"seq\":1}")).len > 0)
@@ -137,7 +141,8 @@ bool reader_run_by_gets(struct reader_options *o)
     connection_expect_denial(false);
     if (consumer_is_harmless(o, api_check(info, o->what)) || must_use_consumer(o, info))
         return false;
-    if (info.len == 0) /* The last message stands in for the state. */
+    /* The user may not read the stream's info, so the last sequence is taken from the last message. */
+    if (info.len == 0)
         info = cli_format("{\"state\":{\"last_seq\":%lld}}", (long long)last_sequence_of(o, SLICE_LIT(">")));
     if (o->follows && slice_eq_str(json_get_text(info, "config.retention"), "workqueue"))
         cli_note("%.*s is a work queue, so a message that a worker finishes at once is not shown",

@@ -4,8 +4,9 @@
 
 #include "server/cli/reader.h"
 
-/* Reads by message gets for as long as a consumer could remove messages. Returns true if the reading is over.
- * Otherwise a consumer takes over with the options, which then say where. */
+/* Reads by message gets for as long as a consumer could remove messages. Returns true if the reading is
+ * finished. Otherwise the caller continues with a consumer, at the options' `start_seq`, which this function
+ * updates. */
 bool reader_run_by_gets(struct reader_options *);
 
 #endif

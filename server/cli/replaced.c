@@ -65,7 +65,8 @@ static void remove_copies(void)
     saved.directory = NULL;
 }
 
-/* A stream that exists is the old one or a complete successor, unless its restore has just failed. */
+/* Restores the saved streams that are missing after a failure. A stream that exists is left alone, because it
+ * is the old one or a complete replacement, unless its restore has just failed. */
 static void put_back(void)
 {
     bool all_old = true;
@@ -73,8 +74,9 @@ static void put_back(void)
     interrupt_flush_output();
     cli_add_to_failure(cli_str(
         cli_format("`midge account restore %s --replace` brings the old streams back", saved.directory)));
-    connection_close(); /* It may be the cause, and a server gives up the restore of a client that has left.
-                         */
+    /* The connection may be the cause of the failure, and a server abandons the restore of a client that has
+     * disconnected. */
+    connection_close();
     struct account_streams old = saved.streams;
     const struct account_stream *partial = NULL;
     for (struct account_stream *s = old.items; s < old.items + old.count; s++) {

@@ -20,13 +20,13 @@
 
 /* Returns false after --no-keep. */
 bool replaced_are_kept(void);
-/* Saves the streams that have an `info`, and fails if it cannot. It prefers the directory that contains
- * `beside`, which may be NULL. If the command fails afterwards, or gets a signal, the copies stay. With
- * `puts_back`, each stream that is then missing is also restored from its copy. */
+/* Backs up the streams that have an `info`, and fails if it cannot. It prefers the directory that contains
+ * `beside`, which may be NULL. If the command fails afterwards, or gets a signal, the backups stay. With
+ * `puts_back`, each stream that is then missing is also restored from its backup. */
 void replaced_save(struct account_streams, const char *beside, bool puts_back);
 /* Lets a single server set aside the files of a stream that it could not recover, and frees the name. */
 void replaced_set_aside(const char *stream);
-/* Removes the copies, after the successors work. */
+/* Removes the temporary backups. Call it once the new streams work. */
 void replaced_drop(void);
 
 #endif

@@ -17,7 +17,8 @@ static slice text_or_dash(slice json, const char *path)
     return json_get_text(json, path).len > 0 ? json_get_text(json, path) : SLICE_LIT("-");
 }
 
-/* Returns the replies of all servers as an array, after it has named those with an error. */
+/* Sends a request to all servers, and returns the successful replies as an array. Prints a note for each
+ * server that replies with an error. */
 static slice ask_all(const char *endpoint, slice body)
 {
     struct json_list all = json_list_new();
@@ -83,7 +84,7 @@ static int by_rank(const void *a, const void *b)
                               : (x->place > y->place) - (x->place < y->place);
 }
 
-/* Returns the first --top elements of an array, by the falling number at `path`. */
+/* Sorts the array by the number at `path` in descending order, and returns the first --top elements. */
 static slice ranked_by(slice array, const char *path)
 {
     struct ranked *all = cli_alloc(json_item_count(array) * sizeof *all);
@@ -169,9 +170,10 @@ static void run_report_accounts(void)
 
 /* ---- mapping ---- */
 
-static struct transform *mapping; /* It stays reachable if a failure ends the process. */
+/* Static, so that leak checkers find it reachable if a failure ends the process. */
+static struct transform *mapping;
 
-/* Returns false if the source does not match. */
+/* Prints the mapped subject. Returns false if the subject does not match the mapping's source. */
 static bool print_mapped(slice subject)
 {
     struct codec_out out = cli_buffer();

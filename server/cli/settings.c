@@ -44,7 +44,7 @@ const char *settings_context_name(void)
     const char *name = given("context", "NATS_CONTEXT");
     if (flag_on("no-context"))
         return NULL;
-    if (name != NULL && name[0] == '\0') /* as from an unset variable in a script */
+    if (name != NULL && name[0] == '\0') /* An empty name may come from an unset variable in a script. */
         cli_fail(CLI_USAGE, "--context needs a name; --no-context uses none");
     return name != NULL ? name : settings_name_in("context.txt");
 }

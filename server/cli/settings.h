@@ -10,13 +10,14 @@
 
 /* A text that is not set is NULL. */
 struct settings {
-    const char *urls; /* with commas between them */
+    const char *urls; /* The server URLs, separated by commas. */
     const char *user, *password, *token, *token_file, *creds, *nkey, *jwt, *seed;
     const char *cert, *key, *ca;
     const char *name;
     const char *inbox_prefix; /* NULL: none was given (connection_inbox_prefix) */
     const char *api_prefix;   /* "$JS.API", or that of a domain or an import */
-    bool api_imported;        /* the prefix was given as such, so it may lead to another account */
+    /* The prefix was given directly instead of as a domain, so it may lead to another account. */
+    bool api_imported;
     bool tls_first;
     bool overrides_context; /* a variable replaces the server or the login of the context that --context names
                              */
@@ -36,7 +37,7 @@ enum { SETTINGS_CONTEXT_MAX = 1 << 20 }; /* bytes of a context's file */
 
 /* Returns the path of a file in the configuration directory of the `nats` tool. */
 const char *settings_path(const char *name);
-/* Returns the name of the context that such a file selects, or NULL. */
+/* Returns the context name that is stored in this file of the configuration directory, or NULL. */
 const char *settings_name_in(const char *file);
 /* Returns the name of the context in use, or NULL. */
 const char *settings_context_name(void);

@@ -13,7 +13,7 @@ struct cli_socket {
     struct env *env;
     int64_t deadline; /* on the monotonic clock, in nanoseconds */
     int fd;
-    short blocked;       /* POLLIN or POLLOUT: what the last call of the kernel would have waited for */
+    short blocked;       /* POLLIN or POLLOUT: the event that the last read or write would have waited for. */
     struct net_tls *tls; /* the innermost session, or NULL */
     char error[NET_TLS_ERROR_MAX];
 };

@@ -133,7 +133,8 @@ static slice origin_of(const char *text)
     return json_set(origin, "external.api", json_of_text(cli_format("$JS.%.*s.API", CLI_S(domain))));
 }
 
-/* A size of -1 or a duration of 0 removes its key. */
+/* Returns the configuration with the tier flags applied. A size of -1 or a duration of 0 removes its metadata
+ * key. */
 static slice with_tier(slice config)
 {
     static const struct {
@@ -263,8 +264,8 @@ static void run_add(void)
     print_result(stream_create(named(name), with_name(config, name)), "created");
 }
 
-/* Returns what a copy inherits. --source and --mirror replace the ways in which the original gets messages.
- */
+/* Returns the configuration that `stream copy` inherits from the original. --source and --mirror replace the
+ * original's subjects, and its mirror or sources. */
 static slice inherited_config(slice original)
 {
     slice config = json_set(original, "metadata." TIER_RECOVER_KEY, SLICE_EMPTY);
@@ -284,7 +285,8 @@ static void warn_of_inherited_denials(const char *name, slice config)
     }
 }
 
-/* A stream cannot be created sealed, and two streams cannot share a subject. */
+/* Creates a stream with another's configuration. `sealed` is dropped, because a stream cannot be created
+ * sealed. The subjects must differ, because two streams cannot share one. */
 static void run_copy(void)
 {
     const char *from = operand_name(0, "stream"), *name = operand_name(1, "stream");
@@ -328,7 +330,7 @@ static void run_ls(void)
     slice filter = flags_apply(SLICE_LIT("{}"));
     struct codec_out out = cli_buffer();
     struct codec_json_writer all = codec_json_writer_on(&out);
-    if (flag_on("names") || flag_on("json")) { /* the `nats` tool prints names, too */
+    if (flag_on("names") || flag_on("json")) { /* With --json, the `nats` tool also prints only the names. */
         slice names = api_list(SLICE_LIT("streams"), SLICE_LIT("STREAM.NAMES"), filter, "streams");
         codec_json_array(&all);
         for (struct json_walk w = json_walk_of(names); json_next(&w);) {
@@ -381,8 +383,8 @@ static void print_stored(slice message)
     output_message(json_get_bytes(message, "hdrs"), payload);
 }
 
-/* Prints messages in batches, until `count` are shown or a batch is empty. Returns how many are shown then.
- */
+/* Prints messages in batches, until `count` are shown or a batch is empty. Returns the new value of
+ * `shown`. */
 static int64_t view_batches(struct gets *g, int64_t shown, int64_t count)
 {
     for (size_t found = 1; found > 0 && shown != count;) {
@@ -488,8 +490,8 @@ static void run_seal(void)
     print_result(info, "sealed");
 }
 
-/* Returns a text such as "its 12 messages". A user who may not read the info, or is not asked, gets no
- * number. */
+/* Returns a text such as "its 12 messages" for a prompt. The number is left out if the user may not read the
+ * stream's info, or no prompt will be shown. */
 static const char *its_messages(const char *name)
 {
     slice info = question_is_skipped() || !question_has_terminal()

@@ -10,7 +10,8 @@
 
 static const struct config_kind streams = {.is_consumer = false};
 
-/* Scripts have always created streams that collect a queue's messages, so only a loss stops them. */
+/* Only the risk of removing messages stops the command, because scripts commonly create streams that collect
+ * a queue's messages. */
 void stream_confirm_creation(const char *verb, slice title, slice config)
 {
     if (question_is_skipped() || json_get(config, "mirror").len + json_get(config, "sources").len == 0)
@@ -21,7 +22,8 @@ void stream_confirm_creation(const char *verb, slice title, slice config)
         return;
     slice existing = api_optional(
         api_subject(cli_format("STREAM.INFO.%.*s", CLI_S(json_get_text(config, "name")))), SLICE_EMPTY);
-    if (json_get(existing, "config").len == 0) /* Otherwise the request changes nothing. */
+    /* If the stream exists, the create request changes nothing, so no confirmation is needed. */
+    if (json_get(existing, "config").len == 0)
         risks_confirm(&risks, verb, title, 1U << RISK_REMOVES);
 }
 
@@ -31,7 +33,8 @@ slice stream_create(slice title, slice config)
           suffix = cli_format("STREAM.CREATE.%.*s", CLI_S(json_get_text(config, "name")));
     stream_confirm_creation("create", title, pinned);
     slice info = api_try(suffix, pinned);
-    /* A repeated command must match a stream that exists without a pin. */
+    /* Retry without the added pin, so that a repeated command succeeds for an existing stream that has
+     * none. */
     if (api_error(info) == JS_ERR_STREAM_NAME_EXIST && !flag_given("pin") && !slice_eq(pinned, config))
         info = api_try(suffix, config);
     mistakes_of_stream(title, SLICE_EMPTY, json_get(api_check(info, title), "config"));
@@ -43,8 +46,8 @@ slice stream_update(slice title, slice info, slice after)
     slice before = json_get(info, "config");
     const char *name = cli_str(json_get_text(before, "name"));
     after = pin_new_settings(before, after);
-    if (json_get(after, "mirror").len > 0 &&
-        json_get(after, "mirror_direct").len == 0) /* It follows the origin. */
+    /* Keep the present mirror_direct, which follows the origin's setting. */
+    if (json_get(after, "mirror").len > 0 && json_get(after, "mirror_direct").len == 0)
         after = json_set(after, "mirror_direct", json_get(before, "mirror_direct"));
     const struct config_changes changes = config_compare(&streams, before, after);
     if (!config_note_changes(&changes))

@@ -8,9 +8,10 @@
 
 #include "server/cli/cli.h"
 
-/* Asks or warns if the sources of a new stream take messages out of a queue. `verb` names the command. */
+/* Prompts or warns if the sources of a new stream would take messages out of a queue. `verb` names the
+ * command. */
 void stream_confirm_creation(const char *verb, slice title, slice config);
-/* Returns the stream's info. */
+/* Creates the stream, and returns its info. */
 slice stream_create(slice title, slice config);
 /* Shows the changes from the configuration in `info` to `after`, and makes them. Returns the new info, or an
  * empty slice if there are none or --dry-run is given. */

@@ -10,7 +10,7 @@
 
 enum { ID_LEN = 22, RANDOM_MAX = 64 << 20 };
 
-/* `bounds` has the least and the greatest length. */
+/* Returns a random text for {{Random}}. `bounds` has its least and greatest length. */
 static slice random_text(slice bounds)
 {
     char *middle, *end;
@@ -30,7 +30,7 @@ static slice clock_time(void)
     return cli_format("%d:%02d%s", (t.tm_hour + 11) % 12 + 1, t.tm_min, t.tm_hour < 12 ? "AM" : "PM");
 }
 
-/* Returns false for an unknown template. */
+/* Sets *value to the expansion of the template `words`. Returns false for an unknown template. */
 static bool value_of(slice words, int64_t n, const slice *request, slice *value)
 {
     slice word = cli_split(&words, ' ');

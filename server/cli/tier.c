@@ -69,8 +69,7 @@ static const char *config_file(void)
     return flag_text("config");
 }
 
-static const char
-    *implied_id; /* stands in for --id once `recover` has found the origin of a restored stream */
+static const char *implied_id; /* Replaces --id once `recover` has found the origin of a restored stream. */
 
 static const struct tier_listing *selected(void)
 {
@@ -96,7 +95,7 @@ static const char *state_of(const struct listed_stream *s, const struct listed_c
                                         : "current";
 }
 
-/* `k` is NULL if the stream has no checkpoint. */
+/* Returns the JSON of one row of `tier ls`. `k` is NULL if the stream has no checkpoint. */
 static slice describe(const struct listed_stream *s, const struct listed_checkpoint *k)
 {
     char time[TIME_TEXT_MAX];
@@ -215,7 +214,8 @@ static const struct listed_checkpoint *sole_owner(const struct listed_stream *s)
                : NULL;
 }
 
-/* The owner knows every object that it has announced. A newer one may be in flight. */
+/* Returns whether the owner's checkpoint does not know the object. A checkpoint knows every object that was
+ * announced up to its version. A newer object is no orphan, because its upload may be in flight. */
 static bool is_orphan(const struct listed_checkpoint *owner, struct tier_object o)
 {
     return owner != NULL && o.version != 0 && o.version <= owner->c.manifest.version && !tier_names(owner, o);
@@ -238,7 +238,7 @@ static bool is_needed(const struct tier_listing *later, const struct listed_stre
     return false;
 }
 
-/* This function and the next return the number of objects that cannot be read. */
+/* verify_history and verify return the number of objects that cannot be read. */
 static size_t verify_history(const struct tier_listing *l, const struct listed_stream *s,
                              struct checkpoint *c)
 {
@@ -312,7 +312,8 @@ static void require_writable(const struct tier_listing *l)
         cli_fail(CLI_FAILED, "%s makes the tier read-only", config_file());
 }
 
-/* Returns NULL, or why the stream has to stay as it is, because a clone may have written its checkpoint. */
+/* Returns why the stream must not be pruned, or NULL. The reason is always that a clone may have written its
+ * checkpoint. */
 static const char *obstacle_to_pruning(const struct listed_stream *s)
 {
     const struct listed_checkpoint *k = s->current;
@@ -334,7 +335,8 @@ static size_t prune(const struct tier_listing *l, const struct listed_stream *s,
     char link[BUCKET_KEY_MAX];
     struct bucket_error e;
     size_t count = 0;
-    if (!all && owner != NULL && tier_count_lacking(s, owner) > 0) /* An orphan may have what it lacks. */
+    /* An orphaned object may have the messages of a missing segment. */
+    if (!all && owner != NULL && tier_count_lacking(s, owner) > 0)
         return 0;
     if (all && !deletes && s->current != NULL && s->current->problem == NULL) {
         output_line("%s is a whole stream with %llu messages (%s)", s->prefix,
@@ -354,7 +356,8 @@ static size_t prune(const struct tier_listing *l, const struct listed_stream *s,
     return count;
 }
 
-/* Sets *skipped to the number of streams that have an obstacle, and names those before it deletes. */
+/* Counts or deletes the unneeded objects of all selected streams, and returns their number. Sets *skipped to
+ * the number of streams that must not be pruned, and prints those when it only counts. */
 static size_t prune_all(bool deletes, size_t *skipped)
 {
     const struct tier_listing *l = selected();
@@ -371,7 +374,7 @@ static size_t prune_all(bool deletes, size_t *skipped)
     return count;
 }
 
-/* The bucket is listed again after the question, because a stream may have been recovered meanwhile. */
+/* The bucket is listed again after the prompt, because a stream may have been recovered meanwhile. */
 static void run_prune(void)
 {
     if (flag_on("all") && (!flag_given("id") || flag_text("id")[0] == '\0'))
@@ -439,8 +442,9 @@ static slice metadata_of(slice config, const char *key)
     return json_get_key(json_get(config, "metadata"), slice_str(key));
 }
 
-/* A recovery pins its keys, so that no application's update ends it. Only an update that unpins removes them.
- * `former` is the configuration with the pin and the seal that the stream should have afterwards. */
+/* Removes the recovery's metadata keys from the stream. They are pinned, so that no application's update ends
+ * the recovery, and only an update that unpins removes them. `former` is the configuration with the pin and
+ * the seal that the stream should have afterwards. */
 static void end_recovery(const char *name, slice former)
 {
     slice config = without_commands(json_get(info_of(name), "config"));
@@ -449,7 +453,8 @@ static void end_recovery(const char *name, slice former)
                           json_get(former, "sealed")));
 }
 
-/* Sets a key until `is_done` holds for the number. Fails once a problem has lasted, or after `timeout`. */
+/* Gives the stream a tier command: sets the metadata key at `path`, waits until `is_done` returns true for
+ * `number`, and removes the key. Fails if the tier keeps reporting a problem, or after `timeout`. */
 static void command(const char *name, const char *path, int64_t number,
                     bool (*is_done)(const char *name, int64_t), int64_t timeout)
 {
@@ -475,7 +480,8 @@ static bool has_taken_over(const char *name, int64_t recovery)
     return json_get_int(tier, "recoveries") >= recovery && json_get(tier, "borrowed").len == 0;
 }
 
-/* The bucket shows a change only with the next checkpoint. A busy stream may never be at rest. */
+/* Waits for a limited time until the stream's checkpoint is up to date, because the bucket shows a change
+ * only with the next checkpoint. A busy stream may never reach that state. */
 static void await_checkpoint(const char *name)
 {
     for (int64_t began = cli_now(); cli_now() - began < WAIT / 4; cli_sleep(NS_PER_SECOND / 10)) {
@@ -572,7 +578,8 @@ static bool is_restored_from(slice info, struct choice c)
            !slice_eq_str(json_get_text(state, "midge_tier.prefix"), c.stream->prefix);
 }
 
-/* A restored stream begins an archive of its own. Returns the only other one that continues it, or NULL. */
+/* Returns the only stream in the tier that continues the restored stream, or NULL. The restored stream itself
+ * uploads under a new prefix. */
 static const struct listed_stream *origin_of_restored(const struct tier_listing *l, const char *name)
 {
     slice info = api_try(cli_format("STREAM.INFO.%s", name), SLICE_EMPTY);
@@ -587,8 +594,9 @@ static const struct listed_stream *origin_of_restored(const struct tier_listing 
     return count == 1 ? origin : NULL;
 }
 
-/* A deleted stream counts only if no other has its name, or with --replace. The stream to be replaced may
- * then be one that an application has created after the deletion. */
+/* Chooses the stream and checkpoint to recover, or fails if the choice is ambiguous. A deleted stream is a
+ * candidate only if no other has its name, or with --replace, because the stream to be replaced may have been
+ * created by an application after the deletion. */
 static struct choice choose_current(const struct tier_listing *l, const char *name)
 {
     const struct listed_stream *s = l->streams;
@@ -623,7 +631,7 @@ static bool mentions(slice text, const char *part)
     return memmem(slice_ptr(text), text.len, part, strlen(part)) != NULL;
 }
 
-/* The last checkpoint of a tier that was turned off has no messages. */
+/* Returns whether this is the last checkpoint of a tier that was turned off, which has no messages. */
 static bool is_turned_off(const struct listed_checkpoint *k)
 {
     slice metadata = json_get(k->c.config, "metadata");
@@ -669,7 +677,8 @@ static struct choice choose(const char *name)
     return c;
 }
 
-/* A stream that has moved to another account keeps its prefix, which the server cannot derive from the id. */
+/* Returns the stream's ID, or its whole prefix if the stream has moved to another account. It then keeps its
+ * prefix, which the server cannot derive from the ID. */
 static const char *location_of(struct choice c)
 {
     char usual[TIER_PREFIX_MAX];
@@ -691,7 +700,7 @@ static void create(struct choice c, const char *name)
              json_set(config, RECOVER_PATH, json_of_text(origin)));
 }
 
-/* Deletes a stream that has neither read its checkpoint nor been used. Returns whether it has. */
+/* Deletes the stream if it has neither read its checkpoint nor been used. Returns whether it was deleted. */
 static bool withdraw(const char *name, slice info)
 {
     slice state = json_get(info, "state");
@@ -716,8 +725,8 @@ static bool has_begun(struct choice c, const char *name)
     return !withdraw(name, info);
 }
 
-/* Returns true once the stream has read the checkpoint, and false after it has deleted a stream whose
- * checkpoint the old stream has just replaced. */
+/* Waits until the new stream has read the checkpoint, and returns true. If the old stream has replaced that
+ * checkpoint meanwhile, it deletes the new stream and returns false, so that the caller can retry. */
 static bool await_adoption(struct choice c, const char *name, bool may_repeat)
 {
     for (int64_t began = cli_now();; cli_sleep(NS_PER_SECOND / 10)) {
@@ -744,7 +753,8 @@ static bool await_adoption(struct choice c, const char *name, bool may_repeat)
     }
 }
 
-/* The servers could not read a marker that root has created. No other user can read their checkpoint. */
+/* Fails if root runs the command on a directory tier of another user, because the servers could not read a
+ * marker that root creates. No check is needed for other users, who cannot read the checkpoint. */
 static void require_same_user(const struct tier_listing *l, struct choice c)
 {
     struct stat st;
@@ -792,8 +802,9 @@ static bool require_same_stream(struct choice c, const char *name, slice info)
     return is_restored;
 }
 
-/* The marker of an owner ends the stream's claim. So its deletion removes no object, even from a full bucket
- * or without a grace period. The consumers of a restored stream go to *consumers, unless that has some. */
+/* Deletes the existing stream for --replace. It first writes a new owner marker, which ends the stream's
+ * claim, so that the deletion removes no object, even from a full bucket or without a grace period. The
+ * consumers of a restored stream are saved in *consumers if that is empty. */
 static void remove_existing(struct choice c, const char *name, slice *consumers)
 {
     char key[BUCKET_KEY_MAX];
@@ -826,7 +837,8 @@ static void remove_existing(struct choice c, const char *name, slice *consumers)
     tier_owner_key(c.stream->prefix, next, key);
     if (!l->bucket->ops->create(l->bucket, key, SLICE_LIT(CLAIM_ANONYMOUS), &e))
         cli_fail(CLI_FAILED, "%s", e.text);
-    (void)choose(name); /* The checkpoint may have gone before the marker came. */
+    /* Check again, because the checkpoint may have been deleted before the marker was written. */
+    (void)choose(name);
     if (api_error(info) == API_STREAM_NOT_FOUND && replaced_are_kept() && is_damaged(name)) {
         replaced_set_aside(name);
         output_line("The server has set the files of the damaged stream %s aside", name);

@@ -30,7 +30,7 @@ struct tier_listing *tier_connect(const char *config_file)
 /* ---- listing ---- */
 
 struct selection {
-    slice parts[3]; /* of the prefix; an empty one matches all */
+    slice parts[3]; /* The wanted account, stream and ID of the prefix. An empty part matches all. */
     struct codec_out objects;
 };
 
@@ -180,8 +180,9 @@ struct listed_checkpoint *tier_read_checkpoint(const struct tier_listing *l, con
     return k;
 }
 
-/* A checkpoint lists its ancestors as garbage until they are deleted. A recovery without its marker has
- * ended, and no longer stands for the stream that it came from. */
+/* Returns whether a later checkpoint continues checkpoint `o`. A checkpoint lists its ancestors as garbage
+ * until they are deleted. A recovery whose owner marker is gone has ended, and no longer continues the stream
+ * that it came from. */
 static bool is_continued(const struct listed_stream *s, struct tier_object o)
 {
     for (const struct listed_checkpoint *k = s->heads; k != NULL; k = k->next) {
@@ -193,7 +194,8 @@ static bool is_continued(const struct listed_stream *s, struct tier_object o)
     return s->heads != NULL && has_with_suffix(s, o, CLAIM_NEXT);
 }
 
-/* Release 0.3.0 wrote no links, and a copy of its bucket may have checkpoints that it has deleted. */
+/* Returns whether the checkpoint was written by release 0.3.0 and is an ancestor of a head. That release
+ * wrote no links, and a copy of its bucket may have checkpoints that the server has deleted. */
 static bool is_old_ancestor(const struct listed_stream *s, const struct listed_checkpoint *old)
 {
     const struct manifest *m = &old->c.manifest;
@@ -204,7 +206,8 @@ static bool is_old_ancestor(const struct listed_stream *s, const struct listed_c
     return k != NULL;
 }
 
-/* A take-over ends all earlier histories. A deleted one counts only if there is no other. */
+/* Marks the abandoned heads and sets `current`. A take-over ends all earlier histories. A deleted history is
+ * chosen only if there is no other. */
 static void choose_current(struct listed_stream *s)
 {
     uint32_t owner = 0;
@@ -228,7 +231,8 @@ static void choose_current(struct listed_stream *s)
     s->current = counts[deleted] == 1 ? any[deleted] : NULL;
 }
 
-/* Returns false if a running server may have changed the stream since it was listed. */
+/* Reads the stream's heads and chooses the current one. Returns false if a running server may have changed
+ * the stream since it was listed. */
 static bool find_heads(const struct tier_listing *l, struct listed_stream *s)
 {
     struct listed_checkpoint **end = &s->heads;

@@ -15,12 +15,12 @@ struct listed_object {
 struct listed_checkpoint {
     struct listed_checkpoint *next;
     struct tier_object object;
-    const char *name; /* the end of its key */
+    const char *name; /* The last part of the checkpoint's key. */
     struct checkpoint c;
     const char *problem; /* why it cannot be read, or NULL */
     bool deleted;        /* its stream was deleted */
     bool abandoned;      /* a take-over has decided against its history */
-    uint64_t *named;     /* the nonces of the objects that it knows, sorted */
+    uint64_t *named;     /* The sorted nonces of the objects that the checkpoint refers to. */
     size_t named_count;
 };
 
@@ -31,7 +31,8 @@ struct listed_stream {
     size_t count;
     /* The last checkpoint of each history, newest first. No other checkpoint continues them. */
     struct listed_checkpoint *heads;
-    /* The head that is the stream. NULL: there is none, or the bucket does not say which. */
+    /* The head of the stream's current history. NULL if there is none, or the bucket does not determine
+     * it. */
     struct listed_checkpoint *current;
 };
 
@@ -52,7 +53,7 @@ const struct tier_listing *tier_list(const char *config_file, const char *accoun
 /* Downloads a checkpoint. The caller may free its member `c`. */
 struct listed_checkpoint *tier_read_checkpoint(const struct tier_listing *, const struct listed_stream *,
                                                struct tier_object);
-/* Returns whether the checkpoint knows the object, be it as garbage. */
+/* Returns whether the checkpoint refers to the object, even if only as garbage. */
 bool tier_names(const struct listed_checkpoint *, struct tier_object);
 /* Returns whether the marker of the n-th recovery was listed. */
 bool tier_has_owner(const struct listed_stream *, uint32_t recovery);
@@ -60,7 +61,8 @@ bool tier_has_owner(const struct listed_stream *, uint32_t recovery);
 bool tier_is_disputed(const struct listed_stream *, const struct listed_checkpoint *);
 /* Returns whether the stream was deleted by a server that may be a clone, whose original can still object. */
 bool tier_deletion_is_unsure(const struct listed_stream *, const struct listed_checkpoint *);
-/* Returns whether a segment has messages, and was not listed. The second function counts those. */
+/* tier_lacks returns whether a segment has messages but no object in the listing. tier_count_lacking counts
+ * such segments of a checkpoint. */
 bool tier_lacks(const struct listed_stream *, const struct tier_segment *);
 size_t tier_count_lacking(const struct listed_stream *, const struct listed_checkpoint *);
 /* Downloads a segment, or only its index, and compares it with the manifest. Returns NULL, or what is wrong.

@@ -5,7 +5,8 @@
 #include "server/cli/files.h"
 #include "server/cli/json.h"
 
-/* A consumer is paused until it is placed, so that it repeats nothing. This time marks such a pause. */
+/* A new consumer is paused until it has been reset to its saved position, so that it repeats no messages.
+ * This `pause_until` marks such a pause. */
 #define UNPLACED "\"2199-12-31T00:00:00Z\""
 
 /* ---- lists ---- */
@@ -71,7 +72,8 @@ static slice request(const struct target *t, const char *verb, slice body)
     return api_try(cli_format("CONSUMER.%s.%s.%.*s", verb, t->stream, CLI_S(t->name)), body);
 }
 
-/* A server resets no consumer that starts at the stream's end, so that one needs another policy. */
+/* Returns the configuration with a deliver policy that allows a reset. A server does not reset a consumer
+ * that starts at the stream's end, so such a consumer gets by_start_sequence. */
 static slice placeable(const struct target *t, slice config, int64_t next)
 {
     slice policy = json_get_text(config, "deliver_policy");
@@ -83,7 +85,8 @@ static slice placeable(const struct target *t, slice config, int64_t next)
                     json_of_int(next));
 }
 
-/* Returns false if the consumer exists, and is not waiting to be placed. */
+/* Creates a consumer and moves it to the sequence `next`. Returns false if the consumer exists already,
+ * unless it is still paused with UNPLACED. */
 static bool create_one(const char *stream, slice config, int64_t next)
 {
     slice durable = json_get_text(config, "durable_name");

@@ -22,7 +22,8 @@ static slice joined(slice list, const char *between, slice item)
     return cli_format("%.*s%s%.*s", CLI_S(list), list.len > 0 ? between : "", CLI_S(item));
 }
 
-/* The server would try such a text as a password, or pass it to the auth callout. */
+/* Fails with an explanation for a token that no configured issuer has issued. The server would try such a
+ * text as a password, or pass it to the auth callout. */
 static __attribute__((noreturn)) void refuse_foreign(const struct oidc_config *config, slice text)
 {
     struct arena *arena = arena_new(0);
@@ -135,7 +136,8 @@ static void run_check(void)
     char error[OIDC_ERROR_MAX];
     if (!flag_given("config"))
         cli_fail(CLI_USAGE, "name the server's configuration with -c FILE");
-    static struct options *options; /* A failure ends the process, which needs no cleanup. */
+    /* Static, so that the options need no cleanup if a failure ends the process. */
+    static struct options *options;
     options = server_config_load(flag_text("config"));
     if (options->oidc == NULL)
         cli_fail(CLI_FAILED, "%s has no oidc block", flag_text("config"));
@@ -143,7 +145,7 @@ static void run_check(void)
     const char *variable = flag_given("token-file") ? NULL : settings_variable("NATS_TOKEN_FILE");
     secret_need_path(path, "--token-file");
     slice input = variable != NULL && isatty(STDIN_FILENO) ? SLICE_EMPTY : cli_read_file(path, INPUT_MAX);
-    if (input.len == 0 && variable != NULL) { /* A token that is piped in comes first. */
+    if (input.len == 0 && variable != NULL) { /* NATS_TOKEN_FILE is used only if no token is piped in. */
         secret_need_path(variable, "NATS_TOKEN_FILE");
         input = cli_read_file(variable, INPUT_MAX);
     }

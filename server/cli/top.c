@@ -43,7 +43,8 @@ static int by_cid(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-/* For other accounts than the system account, the server limits the reply to their own connections. */
+/* Returns the server's CONNZ reply. For a user outside the system account, the server lists only that
+ * account's connections. */
 static slice request_connections(slice request)
 {
     struct nats_message m;
@@ -61,7 +62,8 @@ static slice size_of(double bytes)
     return flag_on("raw") ? cli_format("%.0f", bytes) : output_size(bytes < 1e18 ? (int64_t)bytes : 0);
 }
 
-/* Returns how many connections fit on the terminal, after it has cleared that. */
+/* Clears the terminal, and returns how many connections fit on it. Returns SIZE_MAX without a usable
+ * terminal. */
 static size_t begin_screen(void)
 {
     struct winsize size;
@@ -73,7 +75,7 @@ static size_t begin_screen(void)
 
 struct row {
     slice connection;
-    size_t place; /* in the server's reply */
+    size_t place; /* The connection's position in the server's reply. */
     double rates[COUNTERS], rank;
 };
 
@@ -150,7 +152,8 @@ static void restore_terminal(void)
     tcsetattr(STDIN_FILENO, TCSANOW, &terminal_before);
 }
 
-/* Returns whether single keys can be read now. A job in the background must not touch the terminal. */
+/* Switches the terminal to reading single keys, and returns whether it did. A background job must not touch
+ * the terminal. */
 static bool take_keys(void)
 {
     if (flag_on("json") || !isatty(STDOUT_FILENO) || tcgetpgrp(STDIN_FILENO) != getpgrp() ||

@@ -14,7 +14,8 @@ enum { OUTPUT_MAX = 256 << 20, READ_SIZE = 64 << 10, NOT_RUN = 127 };
 
 static bool has_failed;
 
-/* Any publisher chooses the subject, so the shell gets it as a parameter and never as code. */
+/* Returns the shell script, with {{Subject}} replaced by a quoted $1. Any publisher chooses the subject, so
+ * the shell gets it as a parameter and never as code. */
 static const char *script_of(slice command)
 {
     const slice mark = SLICE_LIT("{{Subject}}");

@@ -1,4 +1,4 @@
-/* What is allowed, and hardly meant. */
+/* Warnings about settings that are valid, but probably not intended. */
 #include "fabric/gateway/gateways.h"
 #include "fabric/leaf/leaf_nodes.h"
 #include "server/config/options_read_private.h"

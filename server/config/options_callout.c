@@ -4,8 +4,8 @@
 #include <midge/nkeys.h>
 
 struct callout_block {
-    struct callout_config config; /* first */
-    bool broken;                  /* an error that ends the block */
+    struct callout_config config; /* Must be the first member. */
+    bool broken;                  /* An error was reported after which the block is discarded. */
 };
 
 static void broken(void *into)

@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-#define PING_MOST INT64_C(30000000000) /* ns, of routes */
+#define PING_MOST INT64_C(30000000000) /* The longest ping interval of routes, in ns. */
 
 static struct opt_cluster *cluster_of(void *into)
 {
@@ -86,7 +86,8 @@ static bool set_permissions(struct opt_reader *r, void *into, const struct cfg_e
     return true;
 }
 
-/* The old place: that of the block itself counts more. */
+/* Reads the deprecated `permissions` inside `authorization`. The `permissions` of the cluster block itself
+ * take precedence. */
 static bool set_old_permissions(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     const struct permissions_config *known = cluster_of(into)->permissions;
@@ -97,7 +98,7 @@ static bool set_old_permissions(struct opt_reader *r, void *into, const struct c
     return true;
 }
 
-/* set_authorization says what there is to say. */
+/* Ignores an unsupported key, for which set_authorization reports the error. */
 static bool set_nothing(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     (void)r;
@@ -144,7 +145,8 @@ static bool set_compression(struct opt_reader *r, void *into, const struct cfg_e
     return opt_read_compression(r, e, &cluster_of(into)->compression);
 }
 
-/* One name or a list of them. There is room for the system account, which opt_end_cluster adds. */
+/* Reads `accounts`, which is one name or a list. The array has room for the system account, which
+ * opt_end_cluster adds. */
 static bool set_accounts(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     const struct cfg_value *v = e->value;
@@ -248,7 +250,8 @@ static bool bare_error(struct opt_reader *r, const char *text)
     return false;
 }
 
-/* -cluster URL: where to listen, and who may come in. An empty one disables clustering. */
+/* Applies -cluster URL, which gives the listen address and the credentials for routes. An empty URL disables
+ * clustering. */
 static bool apply_listen(struct opt_reader *r, slice text)
 {
     struct opt_cluster *c = &r->o->cluster;
@@ -257,7 +260,7 @@ static bool apply_listen(struct opt_reader *r, slice text)
     if (text.len == 0)
         return true;
     bool any = slice_eq_str(address_read(url_read(text, URL_WITHOUT_PATH).address).port, "-1");
-    if (any) /* a free port */
+    if (any) /* The port -1 selects a free port. */
         text.len -= strlen(":-1");
     if (!opt_read_url(r, text, any ? 1 : 0, &url) || url.port == 0)
         return bare_error(r, "missing port in address");
@@ -279,7 +282,7 @@ static slice without_blanks(slice s)
     return s;
 }
 
-/* -routes: a list with commas, in place of the file's. */
+/* Applies -routes, a comma-separated list of URLs that replaces the routes of the configuration file. */
 static bool apply_routes(struct opt_reader *r, slice text)
 {
     struct opt_cluster *c = &r->o->cluster;

@@ -60,9 +60,9 @@ bool opt_read_compression(struct opt_reader *r, const struct cfg_entry *e, struc
     return true;
 }
 
-/* ---- what it means ---- */
+/* ---- conversion to settings ---- */
 
-/* In any letter case. */
+/* Returns whether the text equals the word, ignoring case. */
 static bool is_word(slice text, const char *word)
 {
     return text.len == strlen(word) && strncasecmp((const char *)text.ptr, word, text.len) == 0;
@@ -95,7 +95,7 @@ static enum compression_mode mode_of(slice text, enum compression_mode on)
                                                                                     : COMPRESSION_INVALID;
 }
 
-/* "[10ms 50ms]", as the messages have them. */
+/* Formats the RTT thresholds for an error message, such as "[10ms 50ms]". */
 static slice all_of(const struct opt_compression *c, struct arena *a)
 {
     slice text = SLICE_LIT("[");

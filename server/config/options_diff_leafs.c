@@ -1,5 +1,5 @@
-/* What a reload can not change of the leafnodes block, as the Go server puts it: docs/spec/config.md 9.
- * Secrets are not shown. */
+/* Finds changes of the leafnodes block that a reload cannot apply, and words them as the Go server does
+ * (docs/spec/config.md 9). Secrets are not shown. */
 #include "base/float_text.h"
 #include "fabric/leaf/leaf_nodes.h"
 #include "server/config/options_compression.h"
@@ -10,10 +10,10 @@
 #include <inttypes.h>
 #include <midge/duration.h>
 
-/* The first field that differs. */
+/* Collects the description of the first field that differs. */
 struct fields {
     struct arena *arena;
-    const char *first; /* NULL: none */
+    const char *first; /* NULL if no field has differed yet. */
 };
 
 static void differ(struct fields *f, const char *name, slice before, slice after)
@@ -49,7 +49,7 @@ static void diff_flag(struct fields *f, const char *name, bool a, bool b)
         differ(f, name, slice_str(a ? "true" : "false"), slice_str(b ? "true" : "false"));
 }
 
-/* What is not set counts as `usual`. */
+/* Compares two durations. An unset duration counts as the default `usual`. */
 static void diff_duration(struct fields *f, const char *name, int64_t a, int64_t b, int64_t usual)
 {
     char x[CODEC_DURATION_TEXT], y[CODEC_DURATION_TEXT];
@@ -94,7 +94,8 @@ static bool same_logins(const struct opt_leafnodes *a, const struct opt_leafnode
     return same;
 }
 
-/* Of a list the names are shown, of a single one what has changed. */
+/* Compares the logins. For a list of users the message shows their numbers, and for a single login the field
+ * that has changed. */
 static void diff_logins(struct fields *f, const struct opt_leafnodes *a, const struct opt_leafnodes *b)
 {
     static const struct leaf_login none;
@@ -192,7 +193,8 @@ slice opt_compression_text(const struct opt_compression *c, struct arena *arena)
     static const struct opt_compression usual;
     char text[CODEC_DURATION_TEXT];
     struct compression is = {.mode = COMPRESSION_AUTO};
-    opt_leaf_compression(c == NULL ? &usual : c, &is, arena); /* it was checked */
+    /* This cannot fail, because the options were validated. */
+    opt_leaf_compression(c == NULL ? &usual : c, &is, arena);
     slice steps = SLICE_LIT("");
     for (unsigned i = 0; is.mode == COMPRESSION_AUTO && i < (is.steps > 0 ? is.steps : 3); i++) {
         static const int64_t ms[] = {10, 50, 100};

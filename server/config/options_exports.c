@@ -11,7 +11,8 @@ enum item_kind { ITEM_NONE, ITEM_STREAM, ITEM_SERVICE };
 struct export_item {
     struct export_config config;
     enum item_kind kind;
-    const struct cfg_value *response_at, *latency_at, *trace_at; /* seen there: a stream has none of them */
+    /* The values of the keys that only a service may have, or NULL. Errors are reported there. */
+    const struct cfg_value *response_at, *latency_at, *trace_at;
     bool threshold_seen;
 };
 
@@ -128,7 +129,8 @@ static bool set_export_accounts(struct opt_reader *r, void *into, const struct c
     return true;
 }
 
-/* A percentage as a number or text, or "headers" (0). false: it is wrong, and reported. */
+/* Reads a percentage, as a number or a text, or "headers", which gives 0. Returns false after it has reported
+ * an error. */
 static bool read_sampling(struct opt_reader *r, const struct cfg_value *v, int *out)
 {
     int64_t n = 0;
@@ -186,7 +188,8 @@ static bool read_latency(struct opt_reader *r, const struct cfg_value *v, struct
     if (subject == NULL)
         opt_error(r, v, "Latency subject required, but missing");
     else if (subject->type != CFG_STRING)
-        opt_error(r, subject, "Expected latency subject to be a string, got string"); /* Go's own slip */
+        /* The Go server's message has the same mistake. */
+        opt_error(r, subject, "Expected latency subject to be a string, got string");
     else
         c->latency_subject = arena_copy(r->arena, subject->string);
     return subject != NULL && subject->type == CFG_STRING;
@@ -237,7 +240,7 @@ static const struct opt_key export_keys[] = {
 const struct opt_block opt_export_block = {OPT_KEYS("accounts.NAME.exports", export_keys),
                                            .unknown_before = "unknown field ", .unknown_after = ""};
 
-/* An array of maps, or NULL after the error. */
+/* Returns the list of exports or imports. Reports an error and returns NULL if the value is not a list. */
 static const struct cfg_list *read_items(struct opt_reader *r, const struct cfg_value *v, const char *what)
 {
     if (v->type == CFG_LIST)
@@ -389,7 +392,8 @@ static slice local_subject(const struct import_config *c)
     return c->to.len > 0 ? c->to : c->subject;
 }
 
-/* One account answers one subject once. */
+/* Reports an error and returns false if the account already imports a service from the same account under the
+ * same local subject. */
 static bool is_new_service(struct opt_reader *r, const struct account_config *account,
                            const struct import_config *c, const struct cfg_value *at)
 {
@@ -423,8 +427,7 @@ void opt_read_imports(struct opt_reader *r, const struct cfg_value *v, struct ac
     }
 }
 
-/* ---- what all of it makes ---------------------------------------------------------------------------------
- */
+/* ---- checking imports against exports ---- */
 
 struct sharing_check {
     struct opt_reader *reader;

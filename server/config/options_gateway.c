@@ -15,7 +15,7 @@ static bool set_authorization(struct opt_reader *r, void *into, const struct cfg
     struct opt_gateway *g = into;
     struct opt_login login = {.timeout_s = 0};
     if (!opt_read_login(r, e->value, &login))
-        return true; /* it has been told why */
+        return true; /* opt_read_login has reported the error. */
     if (opt_check_peer_login(r, e->value, "Gateway", &login)) {
         g->user = login.user;
         g->password = login.password;
@@ -24,7 +24,7 @@ static bool set_authorization(struct opt_reader *r, void *into, const struct cfg
     return true;
 }
 
-/* ---- other clusters ---- */
+/* ---- remote gateways ---- */
 
 static struct gateway_remote *remote_of(void *into)
 {
@@ -56,7 +56,7 @@ static bool set_url(struct opt_reader *r, void *into, const struct cfg_entry *e)
     return true;
 }
 
-/* In place of what `url` has said before. */
+/* Reads `urls`, which replaces an earlier `url` of this remote. */
 static bool set_urls(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     const struct cfg_list *list;
@@ -178,7 +178,7 @@ bool opt_read_gateway(struct opt_reader *r, void *into, const struct cfg_entry *
     return true;
 }
 
-/* ---- the block as a whole ---- */
+/* ---- defaults and validation ---- */
 
 static bool is_there(const struct opt_gateway *g)
 {
@@ -241,7 +241,7 @@ static double tls_timeout(const struct opt_tls *t)
     return t == NULL || t->timeout_s <= 0 ? 2 : t->timeout_s;
 }
 
-/* Who must use TLS has its handshake's time, too. */
+/* Returns the authentication timeout in seconds. With TLS its default includes the time for the handshake. */
 static double auth_timeout(const struct opt_gateway *g)
 {
     return g->auth_timeout_s > 0 ? g->auth_timeout_s : g->tls == NULL ? 2 : tls_timeout(g->tls) + 1;
@@ -269,7 +269,7 @@ static bool has_remote(const struct opt_gateway *g, const struct gateway_remote 
     return i < g->remote_count;
 }
 
-/* Who a certificate has to name. */
+/* Returns whether two TLS blocks check the names in a peer's certificate in the same way. */
 static bool same_proof(const struct opt_tls *a, const struct opt_tls *b)
 {
     static const struct opt_tls none;

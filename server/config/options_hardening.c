@@ -1,5 +1,6 @@
-/* The ways past a guard that stay open by default, because programs rely on the Go server's behaviour: the
- * keys that close them, and the warnings about those that a configuration leaves open. */
+/* The hardening block. Some access checks have gaps by default, because programs rely on the Go server's
+ * behaviour. This file has the keys that close these gaps, and the warnings about those that a configuration
+ * leaves open. */
 #include "account/grants.h"
 #include "account/oidc/config.h"
 #include "identity/restrictions.h"
@@ -84,11 +85,13 @@ bool opt_read_dead_letter_subjects(struct opt_reader *r, void *into, const struc
     slice *items = arena_array(r->arena, 2 * pairs, sizeof *items);
     if (items == NULL)
         return false;
-    items[n++] = SLICE_LIT("*"); /* An empty map or list allows nothing. */
+    /* The pair ("*", empty) makes the list non-empty, so that an empty map or list allows nothing. */
+    items[n++] = SLICE_LIT("*");
     items[n++] = SLICE_EMPTY;
     for (const struct cfg_entry *a = accounts->first; a != NULL && opt_list(r, a->value, &list);
          a = a->next) {
-        slice account = arena_printf(r->arena, "%.*s", OPT_S(a->key)); /* The options outlive the tree. */
+        /* The key is copied, because the options outlive the parsed tree. */
+        slice account = arena_printf(r->arena, "%.*s", OPT_S(a->key));
         items[n++] = account;
         items[n++] = SLICE_EMPTY;
         for (size_t i = 0; i < list->count; i++, n += 2) {
@@ -220,7 +223,8 @@ static bool shares_inbox(const struct user_config *u)
     return u->permissions != NULL && u->permissions->shares_inbox;
 }
 
-/* A rule that adds up can get its inbox from another one. */
+/* Returns whether a user of the issuer can end up with the shared inbox. A rule that is combined with another
+ * can get a private inbox from that one. */
 static bool rules_share_inbox(const struct oidc_issuer *issuer)
 {
     const struct oidc_rule *end = issuer->rules + issuer->rule_count;
@@ -235,7 +239,8 @@ static bool rules_share_inbox(const struct oidc_issuer *issuer)
     return false;
 }
 
-/* A stream's subjects reach past a subscribe list, and its origins past a publish list. */
+/* Returns whether the user can bypass its permission lists by creating or updating a stream: the stream's
+ * subjects bypass a subscribe list, and its mirror or sources a publish list. */
 static bool reads_past_its_lists(const struct user_config *u)
 {
     const struct permissions_config *p = u->permissions;
@@ -294,7 +299,7 @@ const char *opt_open_guard(const struct options *o, enum opt_urgency urgency, si
         consumer_limits |= js->enabled && (js->max_ack_pending > 0 || (js->max_consumers > 0 && has_peers));
     }
     bool restricted = any_user(o, reaches_past_its_list), confined = any_user(o, may_be_confined_leaf);
-    /* The targets of a token's user are always checked. */
+    /* Only configured users matter here, because the targets of an OIDC token's user are always checked. */
     bool unchecked = any_configured_user(o, has_unchecked_targets);
     bool shared_inbox = any_configured_user(o, shares_inbox);
     for (size_t k = 0; o->oidc != NULL && k < o->oidc->issuer_count; k++)

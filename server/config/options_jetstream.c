@@ -1,4 +1,4 @@
-/* The jetstream block, and that of an account. */
+/* Reads the server's jetstream block, and the jetstream block of an account. */
 #include "server/config/options_jetstream_private.h"
 
 #include <strings.h>
@@ -12,7 +12,8 @@ static bool is_word(slice s, const char *word)
     return s.len == strlen(word) && strncasecmp((const char *)s.ptr, word, s.len) == 0;
 }
 
-/* enabled, enable, disabled, disable in any letter case. false: reported. */
+/* Reads enabled, enable, disabled or disable, in any letter case. Returns false after it has reported an
+ * error. */
 static bool read_switch(struct opt_reader *r, const struct cfg_value *v, bool *on)
 {
     *on = is_word(v->string, "enabled") || is_word(v->string, "enable");
@@ -22,7 +23,7 @@ static bool read_switch(struct opt_reader *r, const struct cfg_value *v, bool *o
     return false;
 }
 
-/* Digits and one of K, M, G, T: what is wrong, or NULL. */
+/* Parses a size of digits followed by K, M, G or T. Returns NULL, or an error text. */
 static const char *parse_size(struct opt_reader *r, slice s, int64_t *out)
 {
     static const char units[] = "KMGT";
@@ -49,7 +50,7 @@ static const char *parse_size(struct opt_reader *r, slice s, int64_t *out)
     return NULL;
 }
 
-/* NULL, or what is wrong with it. */
+/* Reads a size that is an integer or a string. Returns NULL, or an error text. */
 static const char *read_size(struct opt_reader *r, const struct cfg_value *v, int64_t *out)
 {
     if (v->type == CFG_INTEGER) {
@@ -149,7 +150,7 @@ static bool set_unique_tag(struct opt_reader *r, void *into, const struct cfg_en
     return true;
 }
 
-/* A count that must be one: "Expected a parseable size for "KEY", got V". */
+/* Reads a count or size into *to, or reports an error with the Go server's text. */
 static bool read_count(struct opt_reader *r, const struct cfg_entry *e, int64_t *to)
 {
     int64_t n;
@@ -173,7 +174,7 @@ COUNT(request_queue)
 COUNT(info_queue)
 #undef COUNT
 
-/* "between A and B" or "at least 0", as Go says it. */
+/* Reads a size from `min` to `max`. `range` describes these bounds in the Go server's error text. */
 static bool read_absolute(struct opt_reader *r, const struct cfg_entry *e, int64_t min, int64_t max,
                           const char *range, int64_t *to)
 {

@@ -1,4 +1,4 @@
-/* What follows from the rows of the option tables: look-up by name, defaults and refused reloads. */
+/* The functions that work on the rows of the option tables: look-up by name, defaults and refused reloads. */
 #include "server/config/options_key_private.h"
 
 #include <assert.h>

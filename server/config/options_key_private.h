@@ -45,9 +45,9 @@ enum opt_reload {
 
 /* What a reload of the key means for the connections that are open. */
 enum opt_reach {
-    OPT_FOLLOW,    /* They take the new value, and stay open. */
-    OPT_MAY_CLOSE, /* They take the new value, and close if it no longer admits them. */
-    OPT_KEEP,      /* They keep the old value. */
+    OPT_FOLLOW,    /* Open connections take the new value, and stay open. */
+    OPT_MAY_CLOSE, /* Open connections take the new value, and are closed if it no longer admits them. */
+    OPT_KEEP,      /* Open connections keep the old value. */
     OPT_UNRELATED, /* The key does not concern connections. */
 };
 
@@ -56,11 +56,11 @@ typedef bool (*opt_setter)(struct opt_reader *r, void *into, const struct cfg_en
 
 struct opt_key {
     const char *names; /* in lower case, separated by spaces: the name, then its aliases */
-    const char *type;  /* for the reference; NULL: the name of `kind` */
+    const char *type;  /* The type's name in the configuration reference, or NULL for the name of `kind`. */
     const char *doc;
     opt_setter set;
     const struct opt_block *block; /* the keys inside the value */
-    size_t offset;                 /* of the field in `into` */
+    size_t offset;                 /* The offset of the field in `into`. */
     int64_t initial;
     const char *initial_text, *unset;
     const char *refusal; /* the Go server's name for the option when it refuses a reload */
@@ -74,7 +74,8 @@ struct opt_key {
         .names = (names_), value_, default_, reload_, .doc = (doc_) \
     }
 
-/* Value. A field is a member of OPT_OWNER, which the file defines above its table. */
+/* The `value_` argument of OPT_KEY. A field is a member of OPT_OWNER, which the file defines above its
+ * table. */
 #define OPT_FIELD(kind_, member)         .kind = (kind_), .offset = offsetof(OPT_OWNER, member)
 #define OPT_FIELD_SET(kind_, member, fn) OPT_FIELD(kind_, member), .set = (fn)
 #define OPT_SET(type_, fn)               .type = (type_), .set = (fn)
@@ -82,20 +83,21 @@ struct opt_key {
 /* The block's own reader takes the value, through opt_key_index or opt_get. */
 #define OPT_BY_CALLER(type_) .type = (type_)
 
-/* Default. The loader stores the first two in a field of struct options that is still zero or empty.
- * OPT_UNSET describes what applies when the field stays zero. */
+/* The `default_` argument of OPT_KEY. The loader stores OPT_DEFAULT and OPT_DEFAULT_TEXT in a field of struct
+ * options that is still zero or empty. OPT_UNSET describes what applies when the field stays zero. */
 #define OPT_DEFAULT(n)         .initial = (n)
 #define OPT_DEFAULT_TEXT(text) .initial_text = (text)
 #define OPT_UNSET(text)        .unset = (text)
 #define OPT_NONE               .unset = NULL
 #define OPT_SECONDS(n)         ((n)*NS_PER_SECOND)
 
-/* Reload policy. */
+/* The `reload_` argument of OPT_KEY. */
 /* A reload applies the new value: the code that uses it must read it again (settings.c, server_reload.c). */
 #define OPT_LIVE .reload = OPT_RELOAD_LIVE
 /* A reload that changes the field is refused. The row needs a field, in a block that is OPT_IN_OPTIONS. */
 #define OPT_RESTART(name) .reload = OPT_RELOAD_RESTART, .refusal = (name)
-/* Likewise, but a function in options_diff.c compares the values, because they have no single field. */
+/* A reload that changes the key is refused, but a function in options_diff.c compares the values, because
+ * they have no single field. */
 #define OPT_RESTART_CUSTOM .reload = OPT_RELOAD_RESTART_CUSTOM
 /* Some changes are applied and others are refused. The description, or the rows of the block, say which. */
 #define OPT_PARTLY .reload = OPT_RELOAD_PARTLY
@@ -105,7 +107,7 @@ struct opt_key {
 #define OPT_REACH(policy, reach_) policy, .reach = (reach_)
 
 struct opt_block {
-    const char *title; /* its heading in the reference */
+    const char *title; /* The block's heading in the configuration reference. */
     const struct opt_key *keys;
     size_t count;
     bool in_options; /* `into` is the part of struct options at `offset` */
@@ -113,7 +115,7 @@ struct opt_block {
     bool exact_case;            /* keys are not folded to lower case */
     const char *unknown_before; /* an unknown key NAME reports: unknown_before "NAME" unknown_after */
     const char *unknown_after;
-    bool unknown_if_used; /* report it even when it is the definition of a variable */
+    bool unknown_if_used; /* Report an unknown key even if it defines a variable. */
     bool unknown_ends;    /* an unknown key ends the block */
 };
 
@@ -146,7 +148,8 @@ void opt_store_defaults(struct options *o, bool before_parsing);
  * reload, in the arena. */
 const char *opt_changed_field(const struct opt_block *block, const struct opt_key *key,
                               const struct options *before, const struct options *after, struct arena *arena);
-/* Does the same for every OPT_RESTART row of the block and of the blocks inside it, except `skip`. */
+/* Calls opt_changed_field for every OPT_RESTART row of the block and of the blocks inside it, except `skip`.
+ * Returns the first error, or NULL. */
 const char *opt_changed_key(const struct opt_block *block, const struct opt_block *skip,
                             const struct options *before, const struct options *after, struct arena *arena);
 

@@ -1,5 +1,4 @@
-/* What an operator hangs on a server for others to see (tags and metadata), and the flags of features that
- * are new or old. */
+/* Reads the server's labels (tags and metadata) and its feature flags. */
 #include "server/config/options_read_private.h"
 
 #include <midge/json.h>
@@ -9,7 +8,7 @@ static bool is_blank(uint8_t c)
     return c == ' ' || (c >= '\t' && c <= '\r');
 }
 
-/* In small letters, without blanks around it, and once. */
+/* Adds a tag in lower case and without surrounding blanks, unless it is empty or a duplicate. */
 static void add_tag(struct opt_reader *r, slice tag)
 {
     struct opt_list *tags = &r->o->tags;
@@ -36,7 +35,7 @@ bool opt_read_tags(struct opt_reader *r, void *into, const struct cfg_entry *e)
     }
     r->o->tags = (struct opt_list){.items = arena_array(r->arena, room, sizeof(slice))};
     if (r->o->tags.items == NULL)
-        return true; /* the arena remembers */
+        return true; /* The arena has recorded the allocation failure. */
     if (v->type == CFG_STRING)
         add_tag(r, v->string);
     for (size_t i = 0; v->type == CFG_LIST && i < room; i++) {
@@ -51,7 +50,7 @@ bool opt_read_tags(struct opt_reader *r, void *into, const struct cfg_entry *e)
     return true;
 }
 
-/* A map of texts, kept sorted by key. */
+/* Reads a map of strings into pairs that are sorted by key. */
 static bool read_pairs(struct opt_reader *r, const struct cfg_map *map, struct opt_pairs *out)
 {
     *out = (struct opt_pairs){.items = arena_array(r->arena, map->count + 1, sizeof *out->items)};
@@ -91,7 +90,7 @@ bool opt_read_default_domains(struct opt_reader *r, void *into, const struct cfg
 
 static const struct {
     const char *name;
-    bool on; /* by default */
+    bool on; /* Whether the feature is on by default. */
 } features[OPT_FEATURES] = {
     [OPT_FEATURE_ACK_FC_V2] = {"js_ack_fc_v2", false},
     [OPT_FEATURE_API_REPLY_V2] = {"js_api_reply_v2", false},
@@ -186,7 +185,7 @@ void options_put_labels(const struct options *o, struct codec_json_writer *w)
     }
     codec_json_key(w, SLICE_LIT("feature_flags"));
     codec_json_object(w);
-    for (enum opt_feature f = 0; f < OPT_FEATURES; f++) /* by name */
+    for (enum opt_feature f = 0; f < OPT_FEATURES; f++) /* The enum is in the order of the names. */
         codec_json_put_bool(w, options_feature_name(f), options_feature(o, f));
     codec_json_object_end(w);
 }

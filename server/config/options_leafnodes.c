@@ -15,7 +15,7 @@ static struct opt_leafnodes *block_of(void *into)
 
 /* ---- values that several keys share ---- */
 
-/* A string, or a list of them. */
+/* Reads a string or a list of strings. */
 static bool read_strings(struct opt_reader *r, const struct cfg_value *v, struct codec_json_strings *out)
 {
     const struct cfg_list *list = v->type == CFG_LIST ? v->list : NULL;
@@ -254,11 +254,11 @@ static bool set_proxy_url(struct opt_reader *r, void *into, const struct cfg_ent
     if (!opt_string(r, e->value, &text))
         return false;
     if (!opt_read_url(r, text, slice_eq_str(url_read(text, URL_SERVER).scheme, "https") ? 443 : 80, u))
-        u->host = SLICE_EMPTY; /* check_proxy says so */
+        u->host = SLICE_EMPTY; /* check_proxy reports the missing host. */
     return true;
 }
 
-/* What a proxy has nothing to do with. */
+/* Returns whether the TLS key is not supported for a proxy. */
 static bool is_refused_for_proxy(slice key)
 {
     static const char *const keys[] = {
@@ -308,7 +308,8 @@ static bool set_proxy(struct opt_reader *r, void *into, const struct cfg_entry *
     return true;
 }
 
-/* What is wrong with the proxy of a whole remote; empty: nothing. */
+/* Validates the proxy settings of a remote that has been read completely. Returns the error text, or an empty
+ * slice. */
 static slice check_proxy(struct opt_reader *r, const struct leaf_remote *remote)
 {
     const struct fabric_url *proxy = &remote->proxy;
@@ -342,7 +343,7 @@ static const struct opt_key migration_keys[] = {
 static const struct opt_block migration_block = {
     OPT_KEYS("leafnodes.remotes.jetstream_cluster_migrate", migration_keys), .exact_case = true};
 
-/* A flag, or a map that may name a delay. */
+/* Reads jetstream_cluster_migrate, which is a boolean or a map with an optional delay. */
 static bool set_migration(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     struct leaf_remote *remote = into;
@@ -411,7 +412,7 @@ static const struct opt_key remote_keys[] = {
 static const struct opt_block remote_block = {OPT_KEYS("leafnodes.remotes", remote_keys),
                                               .unknown_before = "unknown field ", .unknown_after = ""};
 
-/* Among those before it. */
+/* Returns whether the remote duplicates an earlier one of the list. */
 static bool is_known_remote(const struct opt_leafnodes *b, const struct leaf_remote *remote)
 {
     size_t i = 0;

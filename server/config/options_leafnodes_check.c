@@ -1,4 +1,4 @@
-/* What the Go server wants of the leafnodes block at the start: docs/spec/config.md 9 and 16. */
+/* Validates the leafnodes block as the Go server does at startup: docs/spec/config.md 9 and 16. */
 #include "fabric/leaf/leaf_nodes.h"
 #include "server/config/options_compression.h"
 #include "server/config/options_leafnodes_private.h"
@@ -43,7 +43,8 @@ slice opt_remote_name(const struct leaf_remote *r, struct arena *a)
 
 /* ---- remotes ---- */
 
-/* On the wire a blank ends a subject; here it may stand in one. */
+/* Returns whether the text is a valid subscription subject. It checks for whitespace too, which a
+ * configuration can contain but the protocol parser never passes on. */
 static bool is_subject(slice text)
 {
     for (size_t i = 0; i < text.len; i++) {
@@ -118,7 +119,7 @@ static const char *check_accounts(const struct options *o)
     return wrong;
 }
 
-/* With an operator accounts are called by their keys. */
+/* Checks the block for operator mode, where accounts are named by their public keys. */
 static const char *check_keys(const struct options *o)
 {
     const struct opt_leafnodes *b = &o->leafnodes;
@@ -137,7 +138,7 @@ static const char *check_keys(const struct options *o)
     return NULL;
 }
 
-/* ---- the rest ---- */
+/* ---- URLs, compression and versions ---- */
 
 static bool is_websocket(const struct fabric_url *u)
 {
@@ -157,7 +158,8 @@ static const char *check_remote(const struct options *o, const struct leaf_remot
     return r->compression == NULL ? NULL : opt_leaf_compression(r->compression, &unused, o->arena);
 }
 
-/* Three numbers with dots between them, perhaps behind a "v" and before "-" or "+". */
+/* Parses a version of three numbers separated by dots, with an optional "v" before them and an optional
+ * suffix that begins with "-" or "+". */
 static bool read_version(slice text, unsigned long parts[3])
 {
     const char *at = (const char *)slice_ptr(text);

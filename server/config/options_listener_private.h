@@ -25,7 +25,7 @@ const char *opt_check_login(const struct options *o, const struct opt_listener *
  * options. */
 bool opt_read_websocket(struct opt_reader *r, void *into, const struct cfg_entry *e);
 bool opt_read_mqtt(struct opt_reader *r, void *into, const struct cfg_entry *e);
-/* These check a whole block. One without a port always passes. */
+/* These functions validate the websocket and the mqtt block. A listener is checked only if it has a port. */
 const char *opt_check_websocket(const struct options *o);
 const char *opt_check_mqtt(const struct options *o);
 /* These format the settings that a reload cannot change, without secrets, for comparison and for the error.

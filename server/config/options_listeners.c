@@ -1,5 +1,5 @@
-/* Compares the listeners of a configuration: all lead to the same subjects, so the credentials of one guard
- * little while another asks for none. */
+/* Warns if one listener requires credentials and another does not. All listeners lead to the same subjects,
+ * so the credentials then protect little. */
 #include "server/config/options_read_private.h"
 
 enum kind { MQTT, WEBSOCKET, NATS, LEAF, ROUTE, GATEWAY, KINDS };

@@ -6,7 +6,8 @@
 
 /* ---- OIDC rules ---- */
 
-/* Returns whether anybody can get a token from the issuer, and in most cases choose its audience. */
+/* Returns whether the issuer is a public one, from which any user can get a token, in most cases with an
+ * audience of their choice. */
 static bool serves_strangers(slice issuer)
 {
     static const char *const issuers[] = {
@@ -30,7 +31,8 @@ static bool serves_strangers(slice issuer)
     return false;
 }
 
-/* A stranger's token has the issuer and the audience too, and some value of any claim. */
+/* Returns whether the condition excludes unrelated users of a public issuer. A condition on `iss` or `aud`,
+ * or with the pattern "*", does not, because their tokens satisfy it too. */
 static bool selects(const struct oidc_condition *c)
 {
     bool selects = !slice_eq_str(c->claim, "iss") && !slice_eq_str(c->claim, "aud");
@@ -76,7 +78,8 @@ static bool is_left_to_callout(const struct callout_config *callout, slice user)
     return is_left;
 }
 
-/* A certificate can name the user, and `no_auth_user` is open on purpose. */
+/* Returns whether the user needs a password to be protected. It does not if a certificate can name it, if it
+ * is a `no_auth_user`, or if the auth callout checks it. */
 static bool needs_password(const struct options *o, slice user)
 {
     return !maps_certificates(o->tls) && !maps_certificates(o->websocket.l.tls) &&

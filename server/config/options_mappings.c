@@ -22,7 +22,7 @@ bool opt_percent(slice text, slice *digits, int64_t *n)
     return text.len > 0;
 }
 
-/* ---- one destination: an error ends it */
+/* ---- one destination, which is dropped at its first error ---- */
 
 struct destination {
     struct mapping_destination config;
@@ -74,7 +74,7 @@ const struct opt_block opt_destination_block = {
     OPT_KEYS("Mapping destinations", destination_keys), .unknown_before = "Unknown field ",
     .unknown_after = " for mapping destination", .unknown_if_used = true, .unknown_ends = true};
 
-/* false: it does not count. */
+/* Reads one weighted destination. Returns false if it is invalid and must be left out. */
 static bool read_destination(struct opt_reader *r, const struct cfg_value *v, struct mapping_destination *out)
 {
     struct destination d = {.weighted = false};
@@ -90,7 +90,7 @@ static bool read_destination(struct opt_reader *r, const struct cfg_value *v, st
     return d.weighted;
 }
 
-/* ---- the list */
+/* ---- the list of mappings ---- */
 
 static void read_destinations(struct opt_reader *r, const struct cfg_value *v, struct mapping_config *m)
 {

@@ -66,7 +66,7 @@ static bool set_consumer_replicas(struct opt_reader *r, void *into, const struct
     return true;
 }
 
-/* Not a key of Go's, which serves 3.1.1 alone. */
+/* Reads `version`, which only midge has: the Go server supports only MQTT 3.1.1. */
 static bool set_version(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     int64_t n;
@@ -79,7 +79,7 @@ static bool set_version(struct opt_reader *r, void *into, const struct cfg_entry
     return true;
 }
 
-/* Neither this. */
+/* Reads `server_reference`, which only midge has. */
 static bool set_server_reference(struct opt_reader *r, void *into, const struct cfg_entry *e)
 {
     slice text;
@@ -215,7 +215,7 @@ const char *opt_check_mqtt(const struct options *o)
                : "mqtt requires JetStream to be enabled if running in standalone mode";
 }
 
-/* What a reload may not change. */
+/* Formats the MQTT settings that a reload cannot change. */
 slice opt_mqtt_text(const struct options *o, int port, struct arena *arena)
 {
     const struct opt_mqtt *m = &o->mqtt;

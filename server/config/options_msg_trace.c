@@ -46,7 +46,7 @@ static const struct opt_key keys[] = {
 };
 const struct opt_block opt_msg_trace_block = {OPT_KEYS("accounts.NAME.msg_trace", keys)};
 
-/* Stops at the first error. */
+/* Reads the map form of msg_trace. Returns false at the first error. */
 static bool read_map(struct opt_reader *r, const struct cfg_entry *e, struct account_config *out)
 {
     for (const struct cfg_entry *in = e->value->map->first; in != NULL; in = in->next) {

@@ -40,7 +40,7 @@ static const char *check_directory(const struct options *o, const struct account
             o->arena, "account %.*s cannot use JetStream: the store needs its directory for other files",
             OPT_S(name)));
     }
-    if (account_dir_is_plain(a->name)) /* Two such names never overlap. */
+    if (account_dir_is_plain(a->name)) /* Two plain names never share a directory. */
         return NULL;
     for (const struct account_config *b = o->accounts; b < o->accounts + o->account_count; b++) {
         if (b == a || !has_files(o, b) || !account_dirs_overlap(a->name, b->name))

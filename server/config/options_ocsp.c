@@ -64,14 +64,15 @@ bool opt_read_ocsp(struct opt_reader *r, void *into, const struct cfg_entry *e)
     for (const struct cfg_entry *k = v->map->first; k != NULL; k = k->next) {
         int key = opt_key_index(&opt_ocsp_block, k->key);
         bool ok = true;
-        struct cfg_value here = *k->value; /* wrong types are told at the place of the block */
+        /* A wrong type is reported at the position of the enclosing block. */
+        struct cfg_value here = *k->value;
         here.line = v->line;
         here.col = v->col;
         if (key == STAPLE_MODE) {
             ok = read_mode(r, k->value->type == CFG_STRING ? k->value : &here, &o->ocsp);
         } else if (key == STAPLE_URL) {
             ok = opt_string(r, &here, &o->ocsp_url);
-        } else if (key == STAPLE_URLS) { /* Go takes no list there, nor anything else */
+        } else if (key == STAPLE_URLS) { /* The Go server accepts no value for `urls`, not even a list. */
             opt_error(r, v, "interface conversion: interface {} is %s, not []string",
                       cfg_type_name(k->value->type));
             ok = false;
@@ -85,7 +86,7 @@ bool opt_read_ocsp(struct opt_reader *r, void *into, const struct cfg_entry *e)
     return true;
 }
 
-/* ---- ocsp_peer: an error stands with its own place inside that of the block ---- */
+/* ---- ocsp_peer: an error has the block's position, followed by the key's ---- */
 
 struct place {
     struct opt_reader *r;
@@ -114,7 +115,7 @@ static bool peer_switch(const struct place *p, const struct cfg_entry *k, bool *
     return true;
 }
 
-/* What is below 0 leaves the default. */
+/* Reads a number of seconds. A negative value keeps the default. */
 static bool peer_seconds(const struct place *p, const struct cfg_entry *k, bool vague, double *out)
 {
     double s = 0;
@@ -161,7 +162,8 @@ bool opt_read_ocsp_peer(struct opt_reader *r, const struct cfg_entry *e, struct 
         out->verify = v->boolean;
         return true;
     }
-    if (v->type != CFG_MAP) { /* Go names the type of the block around it */
+    /* The Go server's message names the type of the enclosing block, not that of the value. */
+    if (v->type != CFG_MAP) {
         opt_error(r, v, "error parsing ocsp peer config: unsupported type %s", cfg_type_name(CFG_MAP));
         return false;
     }
@@ -206,7 +208,8 @@ static bool cache_interval(struct opt_reader *r, const struct cfg_value *v, stru
     double s = 0;
     const char *error = opt_seconds(r, v, &s);
     if (error != NULL && v->type == CFG_STRING)
-        opt_error(r, v, IN_PEER "conversion error: %s", error); /* sic */
+        /* The Go server's message has this wrong prefix too. */
+        opt_error(r, v, IN_PEER "conversion error: %s", error);
     else if (error != NULL)
         opt_error(r, v, IN_CACHE "conversion error: unexpected type");
     out->save_s = s < 1 ? 1 : s > 1e9 ? (int64_t)1e9 : (int64_t)s;
@@ -236,7 +239,8 @@ bool opt_read_ocsp_cache(struct opt_reader *r, void *into, const struct cfg_entr
         return true;
     }
     if (v->type != CFG_MAP) {
-        opt_error(r, v, "error parsing tags: unsupported type %s", cfg_type_name(v->type)); /* sic */
+        /* The Go server's message also says "tags". */
+        opt_error(r, v, "error parsing tags: unsupported type %s", cfg_type_name(v->type));
         return true;
     }
     for (const struct cfg_entry *k = v->map->first; k != NULL; k = k->next) {

@@ -23,7 +23,7 @@ static slice read_text(struct opt_reader *r, slice key, const struct cfg_value *
     return SLICE_EMPTY;
 }
 
-/* Reads one such text, or a list of at least one. */
+/* Reads one text as read_text does, or a list of at least one. */
 static struct codec_json_strings read_texts(struct opt_reader *r, const struct cfg_entry *e, bool scalars)
 {
     bool is_list = e->value->type == CFG_LIST;
@@ -464,7 +464,7 @@ bool opt_read_oidc(struct opt_reader *r, void *into, const struct cfg_entry *e)
     return true;
 }
 
-/* ---- after the whole file ---- */
+/* ---- checks after the whole file has been read ---- */
 
 /* Returns what is wrong with the rule's account, or NULL. Gives the rule that account's default permissions.
  */
@@ -516,7 +516,8 @@ static const char *permissions_fault(const struct permissions_config *p)
     return fault;
 }
 
-/* A rule must not lend its permissions to a connection that it would not admit. */
+/* Returns an error text if the rule is combined with an earlier one that admits other connections, or NULL. A
+ * rule must not add its permissions to a connection that it would not admit. */
 static const char *sum_fault(const struct oidc_issuer *issuer, const struct oidc_rule *rule)
 {
     for (const struct oidc_rule *other = issuer->rules; other < rule; other++) {

@@ -1,5 +1,5 @@
-/* operator, trusted_keys, resolver_preload, resolver_pinned_accounts, and what may stand together with them.
- */
+/* Reads operator, trusted_keys, resolver_preload and resolver_pinned_accounts, and checks which other options
+ * may be combined with them. */
 #include "server/config/options_operator.h"
 
 #include "base/errtext.h"
@@ -30,7 +30,7 @@ void opt_operator_free(struct opt_operator *o)
     drop_preloads(o);
 }
 
-/* ---- lists of texts: one, or an array ---- */
+/* ---- values that are one string or an array of strings ---- */
 
 static size_t count_of(const struct cfg_value *v)
 {
@@ -42,7 +42,7 @@ static const struct cfg_value *item_of(const struct cfg_value *v, size_t i)
     return v->type == CFG_LIST ? v->list->items[i] : v;
 }
 
-/* Reports what is no string, as the key `what`. */
+/* Reads a string or an array of strings. Any other type is reported as an error of the key `what`. */
 static slice *read_texts(struct opt_reader *r, const struct cfg_value *v, const char *what, size_t *count)
 {
     slice *texts = arena_array(r->arena, count_of(v), sizeof *texts);
@@ -64,7 +64,8 @@ static slice *read_texts(struct opt_reader *r, const struct cfg_value *v, const 
 
 /* ---- operators ---- */
 
-/* A token by the name of its file, or written down right here. */
+/* Sets *out to the JWT in the file `named`, or to `named` itself if that is a JWT. Returns false with a
+ * message in `err` otherwise. */
 static bool jwt_text(struct opt_reader *r, slice named, slice *out, char err[JWT_ERROR_MAX])
 {
     bool opened;
@@ -78,7 +79,8 @@ static bool jwt_text(struct opt_reader *r, slice named, slice *out, char err[JWT
     return false;
 }
 
-/* A single operator also says where accounts are and which is the system's, unless the file does. */
+/* Takes the resolver's URL and the system account from the JWT of the only operator, unless the configuration
+ * sets them. */
 static void take_hints(struct opt_reader *r, const struct jwt *t)
 {
     const struct operator_claims *c = &t->operator;
@@ -97,7 +99,7 @@ bool opt_read_operators(struct opt_reader *r, void *into, const struct cfg_entry
     struct opt_operator *o = &((struct options *)into)->operator;
     size_t count;
     slice *names = read_texts(r, e->value, "operators", &count);
-    drop_operators(o); /* the key has several names: the last one counts */
+    drop_operators(o); /* The key has several aliases, and the last occurrence wins. */
     o->operators = arena_array(r->arena, count, sizeof *o->operators);
     for (size_t i = 0; o->operators != NULL && i < count; i++) {
         char err[JWT_ERROR_MAX];
@@ -153,7 +155,8 @@ bool opt_preload_read(struct opt_preload *p)
     return true;
 }
 
-/* Its text goes when it is no good. */
+/* Verifies preload number `i`, as a parallel_for callback. An invalid JWT is released, and its `text` set to
+ * NULL. */
 static void read_one(void *ctx, size_t i)
 {
     struct opt_preload *p = (struct opt_preload *)ctx + i;
@@ -163,7 +166,7 @@ static void read_one(void *ctx, size_t i)
     p->text = NULL;
 }
 
-/* One for each entry of the map; false when out of memory. */
+/* Creates a preload for each entry of the map, without verifying it. Returns false on allocation failure. */
 static bool take_preloads(struct opt_reader *r, struct opt_operator *o, const struct cfg_map *map)
 {
     drop_preloads(o);
@@ -204,12 +207,13 @@ bool opt_read_preload(struct opt_reader *r, void *into, const struct cfg_entry *
         else if (read->text == NULL)
             opt_error(r, p->value, "invalid account JWT");
     }
-    if (o->preload_count > 0) /* a resolver keeps them so, and need not look for their places */
+    /* A resolver stores its entries in this order, so sorted preloads need no search for their positions. */
+    if (o->preload_count > 0)
         qsort(o->preloads, o->preload_count, sizeof *o->preloads, by_account);
     return true;
 }
 
-/* ---- together ---- */
+/* ---- validation of the options together ---- */
 
 __attribute__((format(printf, 2, 3))) static const char *text(const struct options *o, const char *fmt, ...)
 {
@@ -220,8 +224,9 @@ __attribute__((format(printf, 2, 3))) static const char *text(const struct optio
     return s.ptr == NULL ? "out of memory" : (const char *)s.ptr;
 }
 
-/* Whoever brings no token becomes its user, so it must be good without a signature: or its scope says so,
- * which nobody knows here. */
+/* Validates default_sentinel. A client without a JWT logs in with the sentinel, so it must be a bearer JWT,
+ * which needs no signature. A JWT that may be scoped passes too, because its scope, which is unknown here,
+ * may make it a bearer JWT. */
 static const char *check_sentinel(const struct options *o)
 {
     char err[JWT_ERROR_MAX];
@@ -257,7 +262,7 @@ static const char *check_system_account(const struct options *o)
                : NULL;
 }
 
-/* "2.9.1"; absent: any. */
+/* Parses a version such as "2.9.1". An empty text gives 0.0.0, which any server satisfies. */
 static bool read_version(slice s, int64_t version[3])
 {
     size_t part = 0, digits = 0;

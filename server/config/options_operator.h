@@ -28,8 +28,10 @@ struct opt_resolver {
     slice dir;
     const struct opt_tls *tls; /* resolver_tls; NULL: none */
     bool allow_delete, hard_delete;
-    int64_t limit;                           /* most accounts; 0: no limit, or 1000 for a cache */
-    int64_t ttl_ns, interval_ns, timeout_ns; /* 0 selects no TTL, 1 minute and 1.9 s */
+    /* The maximum number of accounts. 0 means no limit, or 1000 for a cache. */
+    int64_t limit;
+    /* A value of 0 selects the default: no TTL, an interval of 1 minute, a timeout of 1.9 s. */
+    int64_t ttl_ns, interval_ns, timeout_ns;
 };
 
 /* An entry of resolver_preload, with the facts that startup needs, so that each JWT is parsed only once. */

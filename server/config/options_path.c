@@ -1,4 +1,4 @@
-/* File names with variables and the home folder in them. */
+/* Expands environment variables and the home directory in file names. */
 #include "server/config/options_read_private.h"
 
 #include "base/path.h"
@@ -8,7 +8,8 @@ static bool in_name(uint8_t c)
     return c == '_' || (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
 }
 
-/* What a '$' names: the text behind it that belongs to the variable, and its name. */
+/* Parses the text after a '$'. Returns the part that belongs to the variable, with any braces, and sets *name
+ * to its name. */
 static slice variable_at(slice text, slice *name)
 {
     if (text.len > 1 && text.ptr[0] == '{') {
@@ -30,7 +31,7 @@ static const char *value_of(struct opt_reader *r, slice name)
     return value == NULL ? "" : value;
 }
 
-/* $NAME and ${NAME}; what is not set is empty. */
+/* Replaces $NAME and ${NAME}. An unset variable becomes an empty text. */
 static slice expand(struct opt_reader *r, slice text)
 {
     slice out = SLICE_EMPTY;

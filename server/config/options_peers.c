@@ -1,4 +1,4 @@
-/* What the cluster, gateway and leafnodes blocks read in the same way: addresses, names and logins of other
+/* Readers that the cluster, gateway and leafnodes blocks share, for the addresses, names and logins of other
  * servers. */
 #include "server/config/options_read_private.h"
 #include "base/address.h"

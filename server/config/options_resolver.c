@@ -1,4 +1,4 @@
-/* resolver: MEMORY, URL(...), or a folder with its options; resolver_tls. */
+/* Reads `resolver`, which is MEMORY, URL(...) or a block for a directory, and `resolver_tls`. */
 #include "server/config/options_operator.h"
 
 #include "base/url.h"
@@ -6,7 +6,7 @@
 #include <midge/duration.h>
 #include <sys/stat.h>
 
-/* ---- a word ---- */
+/* ---- the string form ---- */
 
 static size_t find(slice text, const char *low)
 {
@@ -21,7 +21,7 @@ static size_t find(slice text, const char *low)
     return SIZE_MAX;
 }
 
-/* What stands in URL(...), perhaps in quotes. */
+/* Returns the address inside URL(...), without quotes, or an empty slice. */
 static slice url_in(slice text)
 {
     size_t at = find(text, "url");
@@ -71,7 +71,7 @@ static void read_word(struct opt_reader *r, const struct cfg_value *v, struct op
     to->url = arena_concat(r->arena, parts, 2);
 }
 
-/* ---- a folder ---- */
+/* ---- the block form ---- */
 
 struct folder {
     slice type;

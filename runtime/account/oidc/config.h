@@ -1,7 +1,9 @@
 /* config.h: the `oidc` block of the configuration, as plain data. docs/oidc.md explains its keys.
  *
  * The options own it, and it never changes. The accounts table borrows it, so a loop may read it while it is
- * online in its epoch, and a job may not. A NUL follows each text. Durations are nanoseconds. */
+ * online in its epoch, and a job may not. A NUL follows each text. Durations are nanoseconds.
+ *
+ * Tests: client_js_oidc, client_js_oidc_jose, client_js_oidc_rules */
 #ifndef ACCOUNT_OIDC_CONFIG_H
 #define ACCOUNT_OIDC_CONFIG_H
 
@@ -41,9 +43,10 @@ struct oidc_alias {
 struct oidc_condition {
     slice claim;
     struct codec_json_strings patterns;
-    bool
-        booleans[2]; /* It also holds for JSON's false or true, which the file has spelled as `no` or `on`. */
-    bool selects;    /* Only the values that match stand in the rule's subjects. */
+    /* Whether the condition also holds for JSON's false and true. The configuration may spell those as words
+     * such as `no` or `on`. */
+    bool booleans[2];
+    bool selects; /* Only the claim's matching values are substituted into the rule's subjects. */
 };
 
 struct oidc_rule {
@@ -64,7 +67,7 @@ static inline bool oidc_rules_add_up(const struct oidc_rule *a, const struct oid
 struct oidc_origin {
     slice file, url;
     slice file_text;           /* what the file held when the configuration was read */
-    slice ca_file, token_file; /* for the requests */
+    slice ca_file, token_file; /* For the HTTP requests that fetch the keys. */
     int64_t refresh;
 };
 

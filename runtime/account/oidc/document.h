@@ -12,7 +12,7 @@
 
 struct oidc_value {
     enum codec_json_event kind; /* OBJECT, ARRAY, STRING, NUMBER, TRUE, FALSE or NULL */
-    slice name;                 /* in an object */
+    slice name;                 /* The member's name, if the value is in an object. */
     slice text;                 /* a string decoded, any other scalar as it is written */
     struct oidc_value *parent, *first, *last, *next;
 };

@@ -26,7 +26,7 @@ enum {
 
 struct key {
     EVP_PKEY *public;
-    unsigned algorithms; /* one, or all of RSA */
+    unsigned algorithms; /* One algorithm bit, or the bits of all RSA algorithms. */
     bool has_id;
     slice id;
 };
@@ -162,7 +162,8 @@ static struct key read_key(const struct oidc_value *jwk, struct arena *scratch)
                     .id = oidc_string(jwk, "kid")};
     if (oidc_member(jwk, SLICE_LIT("alg")) != NULL)
         k.algorithms &= oidc_algorithm_of(oidc_string(jwk, "alg"));
-    const bool signs = permits(jwk, "use", "sig") || permits(jwk, "use", "jwt-svid"); /* of a SPIFFE bundle */
+    /* SPIFFE bundles use "jwt-svid". */
+    const bool signs = permits(jwk, "use", "sig") || permits(jwk, "use", "jwt-svid");
     if (k.algorithms == 0 || !signs || !permits(jwk, "key_ops", "verify") ||
         oidc_member(jwk, SLICE_LIT("d")) != NULL)
         return k;

@@ -35,7 +35,7 @@ slice oidc_keys_text(const struct oidc_keys *keys);
 int64_t oidc_keys_time(const struct oidc_keys *keys);
 
 struct oidc_signature {
-    unsigned algorithm; /* that the token names */
+    unsigned algorithm; /* The algorithm that the token's header names. */
     unsigned allowed;   /* the issuer's algorithms */
     bool has_id;
     slice id; /* `kid` */

@@ -215,15 +215,16 @@ struct expansion {
     const struct oidc_rule *rule;
     struct oidc_token *token;
     bool is_allow; /* An element that cannot stand in a subject may be left out. */
-    /* Of the current entry: */
-    const struct oidc_value *list; /* its claim that is a list, or NULL */
+    /* The following fields describe the current entry. */
+    const struct oidc_value *list; /* The entry's claim whose value is a list, or NULL. */
     slice list_name;
-    bool list_is_escaped;             /* in every place of the entry */
-    const struct oidc_value *element; /* of that list, for the entry that is being made */
-    size_t count;                     /* of the entries that it makes */
+    bool list_is_escaped;             /* Every reference to that claim in the entry uses escape(). */
+    const struct oidc_value *element; /* The element of `list` that is being substituted. */
+    size_t count;                     /* The number of entries that the current entry expands to. */
 };
 
-/* Two names can stand for one claim, so the claims themselves are compared. */
+/* Returns whether the element passes every selecting condition on its claim. Two names can stand for one
+ * claim, so the claims themselves are compared. */
 static bool is_selected(const struct expansion *x, const struct oidc_value *claim, const struct oidc_value *v)
 {
     for (size_t i = 0; i < x->rule->condition_count; i++) {
@@ -274,8 +275,8 @@ static bool check_claim(struct expansion *x, struct reference r, bool needs_ever
     return fault == NULL || refuse_claim(x, r.claim, fault);
 }
 
-/* Checks the claims of an entry, and prepares *x for the first entry that it makes. An entry with a queue
- * also keeps other queues out, so none of those may be left out. */
+/* Checks the claims of an entry, and prepares *x for its first expansion. An allow entry with a queue also
+ * excludes other queues, so no element of a claim in a queue name may be skipped. */
 static bool begin_entry(struct expansion *x, const struct permission_entry *e)
 {
     slice texts[] = {e->subject, e->queue}, before, name;
@@ -321,7 +322,8 @@ struct sum {
     size_t count, written;          /* `written` counts the entries of the configuration */
 };
 
-/* Every entry makes at least one, so an allow list never becomes empty, which would allow everything. */
+/* Expands a list and appends it to the sum. Every entry expands to at least one, so an allow list never
+ * becomes empty, which would allow everything. */
 static bool add_list(struct expansion *x, struct permission_list list, struct sum *sum)
 {
     sum->written += list.count;
@@ -375,7 +377,8 @@ static bool add_rules(struct expansion x, enum list_kind kind, bool has_own_inbo
     return true;
 }
 
-/* Returns the wider of two limits on responses, where 0 is the default and a negative one is none. */
+/* Returns the more generous of two limits on responses. 0 means the default, and a negative value means no
+ * limit. */
 static int64_t wider(int64_t a, int64_t b, int64_t fallback)
 {
     a = a == 0 ? fallback : a;
@@ -461,7 +464,8 @@ static void hash_subjects(crypto_hash_sha256_state *h, const struct permission_l
         hash_text(h, list->items[i].subject);
 }
 
-/* What earlier releases lack adds nothing unless it is used, so their stored fingerprints stay valid. */
+/* The `select` flag is hashed only if it is set, so that the fingerprints that earlier releases stored stay
+ * valid. */
 static void hash_condition(crypto_hash_sha256_state *h, const struct oidc_condition *c)
 {
     hash_texts(h, c->claim, &c->patterns);

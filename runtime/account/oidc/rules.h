@@ -7,9 +7,10 @@
 #include "account/oidc/token.h"
 
 enum {
-    OIDC_VALUE_MAX = 255,             /* bytes of a claim in a subject */
-    OIDC_ENTRIES_MAX = 4096,          /* entries of one list after the claims are filled in */
-    OIDC_GRANTED_ENTRIES_MAX = 16384, /* the same with grants, each of which makes up to 33 */
+    OIDC_VALUE_MAX = 255,    /* bytes of a claim in a subject */
+    OIDC_ENTRIES_MAX = 4096, /* entries of one list after the claims are filled in */
+    /* The same limit for a list with grants. One grant expands to up to 33 entries. */
+    OIDC_GRANTED_ENTRIES_MAX = 16384,
 };
 
 /* Returns the first of the rule's conditions that does not hold, or NULL. */
@@ -24,13 +25,13 @@ const struct oidc_rule *oidc_next_added(const struct oidc_issuer *issuer, const 
 
 /* Fills the claims into the permissions of the deciding rule and of those that add to it. A claim that is a
  * list makes one entry for each selected element; an allow list leaves out those that are not one safe token
- * of a subject. Returns false with the token's `reason` set for any other such value, and for an entry
- * without a usable one. */
+ * of a subject. Returns false with the token's `reason` set if an unsafe value occurs anywhere else, or if an
+ * entry has no usable value. */
 bool oidc_permissions_for(const struct oidc_rule *rule, const struct oidc_issuer *issuer,
                           struct oidc_token *t, struct permissions_config *out);
 
 /* Returns what is wrong with the {{claim}} references of a subject or queue name, as a static text, or NULL.
- * oidc_permissions_for requires that nothing is. */
+ * oidc_permissions_for requires texts without such a fault. */
 const char *oidc_template_fault(slice text);
 
 /* Sets the fingerprint of each rule. It is never 0, is the same on every server, and changes with the rule,

@@ -9,7 +9,7 @@
 
 #define TIME_MAX 1e15 /* seconds; later times count as this one */
 
-enum { SHAPE_MIN = 80 }; /* A signature alone is longer. */
+enum { SHAPE_MIN = 80 }; /* The least length of a token. A signature alone is longer. */
 
 bool oidc_token_refuse(struct oidc_token *t, const char *format, ...)
 {
@@ -29,7 +29,7 @@ static slice take_part(slice *rest)
     return part;
 }
 
-/* ---- whose token it is ---- */
+/* ---- finding the issuer ---- */
 
 /* A JWT-SVID needs no `iss`. Its trust domain, such as spiffe://example.org, then counts as its issuer.
  * Returns an empty slice for a subject that is no SPIFFE ID. */
@@ -98,7 +98,8 @@ const struct oidc_issuer *oidc_issuer_of(const struct oidc_config *config, slice
     slice payload = take_part(&text);
     while (payload.len > 0 && payload.ptr[payload.len - 1] == '=')
         payload.len--;
-    payload.len -= payload.len % 4 == 1; /* It was cut short. */
+    /* A truncated token may end in a character that cannot be decoded. */
+    payload.len -= payload.len % 4 == 1;
     bool decoded = codec_base64_decode(payload, CODEC_BASE64_URL_RAW, json, &len, &error_at) ||
                    codec_base64_decode(payload, CODEC_BASE64_STD_RAW, json, &len, &error_at);
     return decoded ? issuer_in(config, slice_make(json, len)) : NULL;
@@ -108,7 +109,7 @@ slice oidc_find_token(slice text)
 {
     for (size_t at = 0; at < text.len; at++) {
         size_t start = at, dots = 0;
-        if (text.ptr[at] != 'e') /* The opening brace of the header is encoded so. */
+        if (text.ptr[at] != 'e') /* The header's opening brace is encoded as 'e' in base64. */
             continue;
         for (; at < text.len && (is_base64url(text.ptr[at]) || text.ptr[at] == '.'); at++)
             dots += text.ptr[at] == '.';
@@ -118,13 +119,14 @@ slice oidc_find_token(slice text)
     return SLICE_EMPTY;
 }
 
-/* ---- its lifetime ---- */
+/* ---- creating and freeing ---- */
 
 struct oidc_token *oidc_token_new(slice text, const struct oidc_issuer *issuer, struct oidc_keys *keys)
 {
     struct arena *arena = arena_new(0);
     struct oidc_token *t = arena == NULL ? NULL : arena_alloc(arena, sizeof *t);
-    if (t != NULL) /* One byte beyond the limit shows that it is exceeded. */
+    /* The copy keeps one byte beyond the limit, so that the job can detect a token that is too long. */
+    if (t != NULL)
         *t = (struct oidc_token){.arena = arena,
                                  .keys_time = oidc_keys_time(keys),
                                  .reason = "its signature was not checked",

@@ -14,11 +14,12 @@
 #include "account/oidc/keys.h"
 
 struct oidc_token {
-    struct arena *arena;             /* owns this struct; arena_failed means that a refusal is no verdict */
+    /* Owns this struct. If arena_failed is true, a refusal was caused by an allocation failure. */
+    struct arena *arena;
     const struct oidc_value *claims; /* NULL unless the signature is right */
     enum oidc_proof proof;           /* OIDC_PROVEN also if the check has ended before the signature */
     int64_t keys_time;               /* oidc_keys_time of the set that was used */
-    char reason[OIDC_REASON_MAX];    /* of a refusal */
+    char reason[OIDC_REASON_MAX];    /* The reason for a refusal. */
     /* After oidc_token_accept: */
     slice user;
     int64_t expires;   /* Unix seconds */
@@ -47,7 +48,7 @@ void oidc_token_verify(struct oidc_token *t);
 /* Returns false with `reason` set, also for a token that was not verified. `now` is in Unix seconds. */
 bool oidc_token_accept(struct oidc_token *t, const struct oidc_issuer *issuer, int64_t now);
 
-/* Returns the claim that one of the issuer's aliases or a top-level member has this name for, or NULL. */
+/* Returns the claim of this name, which is one of the issuer's aliases or a top-level member, or NULL. */
 const struct oidc_value *oidc_token_claim(const struct oidc_token *t, const struct oidc_issuer *issuer,
                                           slice name);
 /* Sets `reason`, and returns false. */

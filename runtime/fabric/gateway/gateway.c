@@ -51,8 +51,8 @@ static void end(struct link *l)
         gateway_forget(g);
     if (!gateway_outbound(g) || !g->received_info)
         return;
-    /* Messages to the cluster are lost until the next connection, so only a configured cluster that has
-     * closed this one early, as at a refused login, is dialled after the usual wait. */
+    /* Dial again at once, because messages to that cluster are lost until then. The usual wait applies only
+     * to a configured cluster that has closed the connection early, as after a refused login. */
     if (!cluster_of(l->dial)->explicit || env_wall_ns(l->params->env) - l->started > l->dial->kind->wait)
         l->dial->hold = -l->dial->kind->wait;
 }
@@ -62,7 +62,7 @@ static void destroy(struct link *l)
     pthread_mutex_destroy(&gateway_of(l)->lock);
 }
 
-/* The nearest cluster serves a queue group. */
+/* Stores the round-trip time as the peer's distance, because the nearest cluster serves a queue group. */
 static void on_pong(struct link *l)
 {
     atomic_store_explicit(&l->peer.distance, atomic_load_explicit(&l->rtt, memory_order_relaxed),
@@ -117,7 +117,8 @@ bool gateway_dialled(struct dial *d, struct net_loop *l, struct env_pipe *pipe)
 {
     struct gateways *gs = d->owner;
     struct gateway_cluster *c = cluster_of(d);
-    c->params.tls = gateways_tls_to(gs, slice_str(c->name)); /* it has no other connection now */
+    /* The cluster has no other outbound connection that uses these params. */
+    c->params.tls = gateways_tls_to(gs, slice_str(c->name));
     pthread_mutex_lock(&gs->lock);
     c->params.tls_name = slice_str(c->tls_name); /* The name never changes once it is set. */
     pthread_mutex_unlock(&gs->lock);

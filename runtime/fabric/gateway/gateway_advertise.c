@@ -1,8 +1,9 @@
-/* What another cluster hears of this one: docs/spec/fabric.md 4.7 and 4.8.
+/* Advertises this cluster's interest to an inbound gateway: docs/spec/fabric.md 4.7 and 4.8.
  *
- * It is told of each account once, and then of each change: first of all queue groups, then account by
- * account of the rest, between two commands. What the whole cluster wants counts: clients here, the other
- * servers and leaf nodes; not what other clusters want. */
+ * The peer gets each account's interest once, and then every change. The queue groups of all accounts come
+ * first. Then each account's plain subjects follow, between the commands GATEWAY_ALL_BEGIN and
+ * GATEWAY_ALL_END. The interest includes local clients, the cluster's other servers and leaf nodes, but not
+ * other clusters. */
 #include "fabric/gateway/gateway_private.h"
 #include "fabric/gateway/gateway_view.h"
 #include "fabric/link/interest_line.h"
@@ -11,10 +12,11 @@
 #include <stdlib.h>
 
 #define STRANGERS_MAX 10000
-#define PAGES         16 /* of one turn */
+#define PAGES         16 /* The pages of interest that are replayed in one turn. */
 
-/* How far an account has come; kept in `adverts` under the account's id and no subject. */
-enum stage { NOT_BEGUN, GROUPS, ALL, NOBODY /* the peer was told that nobody is here (A-) */ };
+/* How much of an account's interest has been advertised. It is stored in `adverts`, under the account's id
+ * with an empty subject. */
+enum stage { NOT_BEGUN, GROUPS, ALL, NOBODY /* the peer was sent A-: the account has no interest */ };
 
 static struct adverts_key stage_key(const struct account_link *at)
 {
@@ -74,14 +76,15 @@ static void write_command(struct gateway *g, struct touched *t, slice account, u
 
 /* ---- changes ---- */
 
-/* The locks of the account's sublist and of the gateway are held. */
+/* Sends a change of interest to the peer, if the account's stage requires it. The caller holds the locks of
+ * the account's sublist and of the gateway. */
 static void tell_locked(struct gateway *g, struct touched *t, const struct account_link *at, slice subject,
                         slice queue, bool wanted)
 {
     enum stage stage = stage_of(g, at);
     const struct adverts_key key = {at->account->id, subject, queue, SLICE_EMPTY};
     bool back = stage == NOBODY && wanted && set_stage(g, t, at, ALL);
-    if (back) { /* the peer has forgotten the account: all that is wanted in it is this one subject */
+    if (back) { /* The peer dropped the account at the A-, so this one subject is now its whole interest. */
         if (queue.len == 0)
             write_account(g, t, at->account->name, true);
         write_command(g, t, at->account->name, GATEWAY_ALL_BEGIN);
@@ -152,7 +155,9 @@ void gateway_remote_changed(struct account_link *at, struct epoch_reader *caller
         return;
     }
     if (peer->spoke)
-        return; /* the other cluster asks that hub itself, or all of it would come there twice */
+        /* The other cluster has its own connection to that hub, which would otherwise get each message
+         * twice. */
+        return;
     uint64_t before = adverts_get(&a->others, &key);
     uint64_t after = came ? before + 1 : before > 0 ? before - 1 : 0;
     if (!adverts_set(&a->others, &key, after, &before))
@@ -176,7 +181,7 @@ void gateway_account_free(struct gateway_account *a)
     free(a);
 }
 
-/* ---- what is there already ---- */
+/* ---- replaying the existing interest ---- */
 
 static void tell_present(void *ctx, struct epoch_reader *caller, slice subject, slice queue, uint64_t before,
                          uint64_t after)
@@ -189,7 +194,7 @@ static void tell_present(void *ctx, struct epoch_reader *caller, slice subject, 
              after + count_others(g->replay_at, subject, queue) > 0);
 }
 
-/* false: this walk has nothing to say of the account. */
+/* Starts the replay of the current account. Returns false if this pass has nothing to send for it. */
 static bool enter_account(struct gateway *g)
 {
     const struct account_link *at = g->replay_at;
@@ -238,7 +243,7 @@ static void tell_of_cluster(void *ctx, const struct codec_info *info)
     link_send_lines(&g->link, &out, &g->link.conn.loop->touched);
 }
 
-/* It should know all clusters that this one knows. */
+/* Gossips all known clusters to the peer, once for each connection. */
 static void greet(struct gateway *g)
 {
     struct gateways *gs = gateways_of(g);
@@ -248,7 +253,7 @@ static void greet(struct gateway *g)
     g->greeted = true;
 }
 
-/* One page of an account's interest. false: all was told. */
+/* Sends one page of an account's interest. Returns false when all accounts have been advertised. */
 static bool replay_page(struct gateway *g)
 {
     struct net_loop *l = g->link.conn.loop;
@@ -257,7 +262,7 @@ static bool replay_page(struct gateway *g)
         begin_walk(g, true);
     } else if (g->replay_at == NULL) {
         if (g->replay_first == first_account(g))
-            return false; /* no others have come meanwhile */
+            return false; /* No account was added during the replay. */
         begin_walk(g, false);
     }
     if (g->replay_at == NULL)
@@ -269,7 +274,8 @@ static bool replay_page(struct gateway *g)
     return true;
 }
 
-/* A few pages a turn: a million subscriptions hold up nobody, and small accounts are told of at once. */
+/* Replays a few pages in each turn, so that a million subscriptions do not stall the loop, while small
+ * accounts are advertised at once. */
 static void replay_some(void *ctx)
 {
     struct gateway *g = ctx;
@@ -285,7 +291,7 @@ static void replay_some(void *ctx)
 void gateway_begin_advertising(struct gateway *g)
 {
     if (g->replay_at != NULL)
-        return; /* it looks for others at its end */
+        return; /* A replay is running, and checks for new accounts when it ends. */
     begin_walk(g, false);
     replay_some(g);
 }
@@ -298,7 +304,7 @@ void gateway_end_advertising(struct gateway *g)
     pthread_mutex_unlock(&g->lock);
 }
 
-/* ---- where nobody is ---- */
+/* ---- accounts without interest ---- */
 
 static bool is_empty(const struct account_link *at)
 {

@@ -1,4 +1,4 @@
-/* Which clusters are dialled, and where: docs/spec/fabric.md 4.2 and 4.6. */
+/* The remote clusters that this server dials, and their URLs: docs/spec/fabric.md 4.2 and 4.6. */
 #include "fabric/gateway/gateway_private.h"
 
 #include "base/container_of.h"
@@ -24,7 +24,8 @@ static bool is_name(slice host)
     return !net_addr_is(text);
 }
 
-/* Under the lock. */
+/* Adds a URL to the cluster, unless it is known or invalid. The caller holds the gateways' lock if the
+ * cluster is in their list. */
 static void add_url(struct gateway_cluster *c, slice text, const struct fabric_url *configured)
 {
     struct fabric_url url = {.port = 0};
@@ -32,7 +33,7 @@ static void add_url(struct gateway_cluster *c, slice text, const struct fabric_u
         return;
     struct gateway_url *u = calloc(1, sizeof *u + text.len + 1);
     if (u == NULL)
-        return; /* it is heard of again */
+        return; /* Later gossip will bring the URL again. */
     memcpy(u->text, text.ptr, text.len);
     u->configured = configured != NULL;
     if (configured != NULL)
@@ -76,8 +77,9 @@ static uint64_t url_hash(const struct fabric_url *u)
     return hash_bytes(u->host, u->port);
 }
 
-/* The dial works with a copy, in random order: addresses come and go while it looks one up. The URL of the
- * last attempt is not the first, because a frozen server still accepts connections. */
+/* Gives the dial a shuffled copy of the cluster's URLs, because the list may change while it resolves one.
+ * The URL of the last attempt is not put first, because a frozen server still accepts connections. Returns
+ * false if the dial has no URLs. */
 static bool copy_urls(struct gateways *gs, struct gateway_cluster *c)
 {
     size_t count = 0, bytes = 0;
@@ -147,7 +149,8 @@ static bool has_inbound(const struct gateways *gs, const char *name)
     return set != NULL && i < set->count;
 }
 
-/* One that was only heard of is given up, unless it has come to us. */
+/* Logs the failure. After its retries, a discovered cluster is given up, unless it has an inbound connection
+ * to this server. */
 static void on_failed(struct dial *d, const char *why, bool round)
 {
     struct gateways *gs = d->owner;
@@ -181,7 +184,7 @@ static struct gateway_cluster *find(const struct gateways *gs, slice name)
     return c;
 }
 
-/* [first loop, under the lock] Those that were given up. */
+/* [first loop, under the lock] Frees the clusters whose dials were given up. */
 static void prune(struct gateways *gs)
 {
     struct gateway_cluster **at = &gs->clusters;
@@ -256,12 +259,14 @@ void clusters_start(struct gateways *gs)
                                       .failed = on_failed};
     pthread_mutex_lock(&gs->lock);
     for (size_t i = 0; i < o->remote_count; i++) {
-        /* One list serves all clusters. Of two entries of a name the first one counts. */
+        /* All clusters may share one list of remotes, so this cluster's own entry is skipped. Of two entries
+         * with one name, the first counts. */
         if (!slice_eq(o->remotes[i].name, o->name) && find(gs, o->remotes[i].name) == NULL)
             add_configured(gs, &o->remotes[i]);
     }
     pthread_mutex_unlock(&gs->lock);
-    /* The servers of this cluster find each other first, and tell where all of them are. */
+    /* The delay lets the cluster's routes form first, so that the first INFO can list the gateway URLs of all
+     * its servers. */
     net_arm(l, &gs->begin_timer, l->now + NS_PER_SECOND, begin, gs);
 }
 
@@ -290,7 +295,7 @@ bool clusters_know(struct gateways *gs, slice name)
     return known;
 }
 
-/* ---- those that were heard of ---- */
+/* ---- clusters discovered by gossip ---- */
 
 static void run_add(struct net_task *task, struct net_loop *l)
 {
@@ -323,7 +328,7 @@ void clusters_discovered(struct gateways *gs, const struct codec_info *info)
     for (size_t i = 0; c != NULL && i < info->gateway_urls.count; i++)
         add_url(c, info->gateway_urls.items[i], NULL);
     if (c == NULL)
-        return; /* the next word of it asks again */
+        return; /* Later gossip about the cluster will retry. */
     if (c->known == NULL) {
         free_cluster(&c->dead);
         return;

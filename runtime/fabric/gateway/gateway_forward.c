@@ -10,7 +10,8 @@
 
 #include <stdlib.h>
 
-#define RECENT (2 * NS_PER_SECOND) /* ns until other clusters have heard of a subscription */
+/* The ns within which other clusters are assumed to learn of a new subscription. */
+#define RECENT (2 * NS_PER_SECOND)
 
 /* ---- to the peer ---- */
 
@@ -19,7 +20,8 @@ static bool is_new(const struct sub *s, uint32_t now)
     return s->born != 0 && (int32_t)(now - s->born) < (int32_t)sub_time(RECENT);
 }
 
-/* Has the other cluster perhaps not heard yet who wants the answer? */
+/* Returns whether a subscription on the reply subject is so new that the other cluster may not know it
+ * yet. */
 static bool is_recent(struct delivery *d, struct account *a, slice reply)
 {
     uint32_t now = sub_time(d->loop->now);
@@ -38,7 +40,7 @@ static bool is_recent(struct delivery *d, struct account *a, slice reply)
     return recent;
 }
 
-/* The reply with its way back; made->ptr is freed by the caller. */
+/* Sets m->mapped_reply to the reply subject with this server's _GR_ prefix. The caller frees made->ptr. */
 static void make_mapped_reply(const struct gateways *gs, struct message *m, struct codec_out *made)
 {
     codec_out_put(made, SLICE_LIT(MAPPED_REPLY_PREFIX));
@@ -62,7 +64,7 @@ static bool send_to(struct gateway *g, struct delivery *d, struct account *a, co
 {
     if (has_other_jetstream(g) && gateway_is_for_own_jetstream(g, whole))
         return false;
-    message_share(whole); /* once for all peers */
+    message_share(whole); /* The body is created on the original message, so that all peers share it. */
     struct message copy = *whole, *m = &copy;
     struct codec_out reply = {.grow = delivery_text_grow};
     if (!g->headers)
@@ -80,7 +82,7 @@ static bool send_to(struct gateway *g, struct delivery *d, struct account *a, co
     return sent;
 }
 
-/* An answer goes to the cluster that it names. */
+/* Sends a message on a mapped reply subject to the cluster whose hash the subject has. */
 static bool send_answer(const struct gateways *gs, struct delivery *d, struct account *a,
                         const struct delivery_frame *to, struct message *m)
 {
@@ -124,7 +126,7 @@ static size_t send_run(struct delivery *d, struct origin *from, struct account *
 
 const struct delivery_ops gateway_delivery_ops = {.send = send_message, .send_run = send_run};
 
-/* ---- answers that come home ---- */
+/* ---- responses to this cluster's requests ---- */
 
 static struct route *route_to(const struct gateways *gs, slice hash, const struct account_link *at)
 {
@@ -145,7 +147,7 @@ bool gateways_route_mapped_reply(struct gateways *gs, struct delivery *d, struct
     slice cluster = slice_make(m->subject.ptr + MAPPED_REPLY_CLUSTER, MAPPED_REPLY_HASH);
     slice server = slice_make(m->subject.ptr + MAPPED_REPLY_SERVER, MAPPED_REPLY_HASH);
     if (!slice_eq_str(cluster, gs->cluster.text))
-        return true; /* it has lost its way */
+        return true; /* The response is for another cluster, and is dropped. */
     struct route *route = from->from != FROM_GATEWAY || slice_eq_str(server, gs->server.text)
                               ? NULL
                               : route_to(gs, server, fabric_account(gs->fabric, a));
@@ -178,7 +180,7 @@ void gateway_on_message(struct link *l, const struct codec_fabric_msg *in, slice
     struct frame_message f;
     struct traced t;
     if (gateway_outbound(g)) {
-        link_close(l, "Protocol Violation"); /* messages come from who has called */
+        link_close(l, "Protocol Violation"); /* Messages may arrive only on inbound connections. */
         return;
     }
     if (!g->registered)

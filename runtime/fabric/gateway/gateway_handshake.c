@@ -1,4 +1,5 @@
-/* INFO and CONNECT between clusters, and what INFO says later: docs/spec/fabric.md 4.3 to 4.6. */
+/* The INFO and CONNECT handshake between clusters, and later INFO updates and commands: docs/spec/fabric.md
+ * 4.3 to 4.6. */
 #include "fabric/gateway/gateway_private.h"
 #include "fabric/link/peer_auth.h"
 #include "fabric/link/no_memory.h"
@@ -15,9 +16,9 @@ static void keep(char *to, size_t size, slice text)
     snprintf(to, size, "%.*s", LOG_SLICE(text));
 }
 
-/* ---- what this side says ---- */
+/* ---- sending ---- */
 
-/* The gateways of all servers of this cluster; the caller frees the items. */
+/* Returns the gateway URLs of all servers of this cluster. The caller frees the items. */
 static struct codec_json_strings own_urls(struct gateways *gs)
 {
     const struct route_set *set = atomic_load_explicit(&gs->fabric->routes, memory_order_acquire);
@@ -62,7 +63,7 @@ static void send_connect(struct gateway *g)
     link_send_lines(&g->link, &out, &g->link.conn.loop->touched);
 }
 
-/* -ERR with another text than the log has. */
+/* Sends an -ERR with this text, and closes the connection with the reason "Wrong Gateway". */
 __attribute__((format(printf, 2, 3))) static void reject(struct gateway *g, const char *fmt, ...)
 {
     char text[1000], line[1024];
@@ -109,7 +110,8 @@ void gateway_on_connect(struct link *l, slice json)
 
 /* ---- INFO ---- */
 
-/* Names of servers must differ in a cluster, and between those that know each other. */
+/* Closes the connection, and returns true, if the peer has the name of a server in this cluster. Server names
+ * must be unique across connected clusters. */
 static bool is_double(struct gateway *g, slice name)
 {
     struct gateways *gs = gateways_of(g);
@@ -133,7 +135,7 @@ static void meet(struct gateway *g, const struct codec_info *info)
     g->link.peer.traces = info->proto >= LINK_TRACES;
 }
 
-/* The first INFO of who has called. */
+/* Handles the first INFO on an inbound connection. */
 static void let_in(struct gateway *g, const struct codec_info *info)
 {
     struct gateways *gs = gateways_of(g);
@@ -142,18 +144,19 @@ static void let_in(struct gateway *g, const struct codec_info *info)
     meet(g, info);
     keep(g->name, sizeof g->name, info->gateway);
     if (!gateways_register(g)) {
-        link_close(&g->link, "Read Error"); /* without memory */
+        link_close(&g->link, "Read Error"); /* allocation failure */
         return;
     }
     link_log(&g->link, LOG_INF, "Inbound gateway connection from \"%s\" (%s) registered", g->name, g->id);
-    clusters_discovered(gs, info); /* this side wants a connection, too */
+    clusters_discovered(gs, info); /* This server needs an outbound connection to that cluster too. */
     uint8_t statement[GATEWAY_STATEMENT];
-    if (gateways_statement(gs, statement).len > 0) /* The ID may be newer than the first INFO. */
+    /* The JetStream cluster ID may have been set since the first INFO was sent. */
+    if (gateways_statement(gs, statement).len > 0)
         gateway_send_info(g, &g->link.conn.loop->touched);
     gateway_begin_advertising(g);
 }
 
-/* The first INFO of who was called. */
+/* Handles the first INFO on an outbound connection: sends CONNECT and INFO, and registers the connection. */
 static void answer(struct gateway *g, const struct codec_info *info)
 {
     struct link *l = &g->link;
@@ -202,7 +205,7 @@ static void announce_discovered(struct gateway *g, const struct codec_info *info
             continue;
         if (codec_out_ok(&out))
             outbox_append(&peer->link.conn.out, codec_out_slice(&out), &g->link.conn.loop->touched);
-        else /* The greeting of its next connection names the cluster. */
+        else /* Its next connection will get the gossip about all known clusters. */
             link_no_memory(&peer->link, &g->link.conn.loop->touched);
     }
     free(out.ptr);
@@ -276,7 +279,8 @@ static void tell_route(struct route *r, const struct codec_info *info, struct to
     link_send_lines(&r->link, &out, t);
 }
 
-/* Not this server's own id: an old server would take it for a route. */
+/* Writes the server id for gossip. It differs from this server's own id, with which an old server would take
+ * the INFO for a route's. */
 static void make_id(const struct gateways *gs, char id[ROUTE_TEXT + 2])
 {
     snprintf(id, ROUTE_TEXT + 2, "GW%.*s", LOG_SLICE(gs->options.info.server_id));

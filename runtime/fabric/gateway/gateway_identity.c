@@ -73,7 +73,8 @@ static bool are_disjoint(uint64_t ours, uint64_t theirs)
     return ours != 0 && theirs != 0 && (uint32_t)ours != (uint32_t)theirs && ours >> 32 != theirs >> 32;
 }
 
-/* Without a local ID a connection stays foreign, so that the loss of another redirects no requests. */
+/* Updates the connection's `foreign` and `disjoint` flags. Without a local ID, a foreign connection stays
+ * foreign, so that losing another connection does not redirect requests to it. */
 static void note_if_foreign(struct gateway *g)
 {
     const struct gateway_set *set = gateways_now(gateways_of(g));
@@ -106,7 +107,8 @@ static bool is_of_jetstream(slice subject, bool only_clients)
     return false;
 }
 
-/* The ack of a delivery would reach a consumer of the same name in the other cluster. */
+/* The reply subject is checked too, because the ack of a delivery would reach a consumer of the same name in
+ * the other cluster. */
 bool gateway_is_for_own_jetstream(const struct gateway *g, const struct message *m)
 {
     bool only_clients = !atomic_load(&g->foreign);

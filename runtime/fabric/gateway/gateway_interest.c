@@ -1,8 +1,9 @@
-/* What another cluster wants of this one: docs/spec/fabric.md 4.7.
+/* Stores the interest that a remote cluster advertises: docs/spec/fabric.md 4.7.
  *
  * Each RS+ becomes a subscription of the account here, whose target is the gateway: one match finds clients,
- * routes and other clusters alike. Old servers do not say all that they want; of these, and of an account
- * that A+ has brought back, it is kept what they do not want, and the rest is sent (gateways_optimistic). */
+ * routes and other clusters alike. Old servers use optimistic mode, and do not advertise all their interest.
+ * For them, and for an account that A+ has restored, the subjects without interest are recorded, and all
+ * others are sent (gateways_optimistic). */
 #include "fabric/gateway/gateway_private.h"
 
 #include "account/loader.h"
@@ -26,7 +27,8 @@ static struct account *account_of(const struct gateway *g, slice name)
     return accounts_find(accounts_now(g->link.params->accounts), name);
 }
 
-/* Under the lock. NULL without memory. */
+/* Returns the account's record, and creates it if needed. Returns NULL on allocation failure, or if no more
+ * unloaded accounts can be held. The caller holds the gateway's lock. */
 static struct remote_interest *find_or_add(struct gateway *g, slice account, enum interest_mode mode)
 {
     struct remote_interest *h = find(g, account);
@@ -50,7 +52,7 @@ static struct remote_interest *find_or_add(struct gateway *g, slice account, enu
     return h;
 }
 
-/* Under the lock. */
+/* Sets h->again and updates the gateway's count of such accounts. The caller holds the gateway's lock. */
 static void set_again(struct gateway *g, struct remote_interest *h, bool again)
 {
     if (h->again != again)
@@ -151,7 +153,8 @@ static void store(struct gateway *g, struct remote_interest *h, const struct cod
     interest_key_free(&made);
 }
 
-/* Plain interest of an account that does not say all: only what it does not want is kept. */
+/* Records an RS+ or RS- for a plain subject in optimistic mode, in which only the subjects without interest
+ * are stored. */
 static void note_miss(struct gateway *g, struct remote_interest *h, slice subject, bool gained)
 {
     const struct adverts_key key = {.subject = subject};
@@ -168,7 +171,7 @@ void gateway_on_interest(struct link *l, const struct codec_fabric_interest *in,
 {
     struct gateway *g = gateway_of(l);
     if (!gateway_outbound(g)) {
-        link_close(l, "Protocol Violation"); /* interest comes from who was called */
+        link_close(l, "Protocol Violation"); /* Interest may arrive only on outbound connections. */
         return;
     }
     if (!g->registered || !codec_subject_is_subscription(in->subject))
@@ -181,7 +184,7 @@ void gateway_on_interest(struct link *l, const struct codec_fabric_interest *in,
         h->mode = INTEREST_OPTIMISTIC;
     pthread_mutex_unlock(&g->lock);
     if (h == NULL || (h->mode == INTEREST_NONE && plain))
-        return; /* it gets all, or nothing */
+        return; /* The account gets either every message or none, so single subjects do not matter. */
     if (plain && h->mode != INTEREST_ONLY)
         note_miss(g, h, in->subject, gained);
     if (!plain || h->mode >= INTEREST_TRANSITIONING)
@@ -198,7 +201,7 @@ void gateway_prefetch_interest(struct link *l, const struct codec_fabric_interes
 
 /* ---- whole accounts ---- */
 
-/* Forget the plain interest of an account. */
+/* Removes the peer's plain subscriptions in an account. */
 static void drop_plain(struct gateway *g, struct remote_interest *h)
 {
     size_t at = 0;
@@ -250,7 +253,7 @@ void gateway_on_all(struct gateway *g, slice account, bool ended)
         gateways_update_optimistic(gateways_of(g));
 }
 
-/* ---- accounts of this server that come and go ---- */
+/* ---- local accounts that are loaded or removed ---- */
 
 /* Marks the accounts that were loaded, removed or replaced, and returns how many subscriptions they have. */
 static size_t mark_moves(struct gateway *g, const struct accounts *t)
@@ -264,7 +267,8 @@ static size_t mark_moves(struct gateway *g, const struct accounts *t)
     return subs;
 }
 
-/* Returns a record whose interest is incomplete though its account is loaded now, or NULL. */
+/* Binds the marked records to their current accounts. Returns a record whose held interest is incomplete
+ * although its account is loaded now, or NULL. */
 static const struct remote_interest *rebind(struct gateway *g, const struct accounts *t)
 {
     const struct remote_interest *incomplete = NULL;
@@ -296,7 +300,7 @@ void gateway_adopt(struct gateway *g)
             continue;
         copies[copied++] = make_sub(g, sub_subject(sub), sub_queue(sub), sub_sid(sub));
         drop(g, h, sub);
-        at--; /* another one may have moved into its slot */
+        at--; /* Another subscription may have moved into the freed slot. */
     }
     const struct remote_interest *incomplete = rebind(g, t);
     for (size_t i = 0; i < copied; i++) {
@@ -322,7 +326,7 @@ void gateway_forget(struct gateway *g)
     pthread_mutex_unlock(&g->lock);
 }
 
-/* ---- who has not said it ---- */
+/* ---- optimistic mode ---- */
 
 static bool may_want(struct gateway *g, slice account, slice subject)
 {

@@ -50,17 +50,18 @@ struct gateway {
     bool received_info;
     bool iom; /* the peer uses interest-only mode from the start */
     char id[ROUTE_TEXT], server[ROUTE_NAME];
-    char name[ROUTE_NAME];                /* of the other cluster */
+    char name[ROUTE_NAME];                /* The name of the remote cluster. */
     const char *tls_version, *tls_cipher; /* static; empty without TLS */
     pthread_mutex_t lock;
     /* Outbound connections, which have a dial. */
-    struct gateway_hash hash;     /* of the cluster */
-    slice user, password;         /* of the URL that was dialled */
+    struct gateway_hash hash;     /* The hash of the remote cluster's name. */
+    slice user, password;         /* The credentials in the URL that was dialled. */
     struct sid_map subs;          /* the other side's interest; keys are "account subject queue" */
     struct table remote_interest; /* by account, under the lock */
     struct held_total held;
-    _Atomic uint64_t cluster_id;   /* the JetStream cluster ID that the peer has stated, or 0 */
-    _Atomic uint64_t members;      /* ... and the members */
+    _Atomic uint64_t cluster_id; /* the JetStream cluster ID that the peer has stated, or 0 */
+    /* The meta group members that the peer has stated (gateways_set_cluster_id), or 0. */
+    _Atomic uint64_t members;
     atomic_bool foreign, disjoint; /* see gateway_identity.c */
     _Atomic size_t again;          /* the number of accounts whose `again` is set */
     /* Inbound. */
@@ -129,7 +130,7 @@ struct gateways {
     struct delivery_peer answers; /* subscribed in each account to the mapped replies of other clusters */
     _Atomic uint64_t next_gid;
     _Atomic uint64_t cluster_id, members; /* see gateways_set_cluster_id */
-    struct gateway_hash system;           /* of the system account's name */
+    struct gateway_hash system;           /* The hash of the system account's name. */
     _Atomic(struct gateway_set *) set;
     pthread_mutex_t lock;             /* guards the following fields and changes to `set` */
     struct gateway_cluster *clusters; /* changed by the first loop alone */
@@ -215,7 +216,7 @@ enum { GATEWAY_STATEMENT = 2 * sizeof(uint64_t) + MAPPED_REPLY_HASH };
 /* [any, online] Returns the payload that states the local cluster ID, in `room`. It is empty without an ID.
  */
 slice gateways_statement(const struct gateways *gs, uint8_t room[GATEWAY_STATEMENT]);
-/* [the route's loop] States this server's own cluster ID to the route. */
+/* [the route's loop] Sends this server's own JetStream cluster ID on the route. */
 void gateways_state_to_route(struct gateways *gs, struct route *to, struct touched *t);
 /* [its loop] Records the ID in an outbound connection's INFO. */
 void gateway_check_identity(struct gateway *g, const struct codec_info *info);

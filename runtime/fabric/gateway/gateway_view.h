@@ -15,7 +15,7 @@ struct gateway_view {
     uint64_t gid;
     bool outbound;
     bool is_configured;           /* outbound: the configuration names the cluster */
-    slice cluster, remote_id, ip; /* of the remote cluster and server */
+    slice cluster, remote_id, ip; /* The remote cluster's name, and the remote server's id and address. */
     uint16_t port;
     int64_t started, last_activity; /* ns of Unix time */
     int64_t rtt;                    /* ns; 0: not measured yet */

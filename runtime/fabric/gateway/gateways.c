@@ -16,14 +16,15 @@ struct gateway_hash gateway_hash_of(slice name)
     return h;
 }
 
-/* ---- who is connected ---- */
+/* ---- the set of connections ---- */
 
 static void free_set(struct epoch_node *n)
 {
     free(n);
 }
 
-/* Under the lock. false without memory: all stays as it is. */
+/* Publishes a new set that has `add` and lacks `without`. Returns false, and changes nothing, on allocation
+ * failure. The caller holds the lock. */
 static bool change_set(struct gateways *gs, struct gateway *add, const struct gateway *without,
                        struct epoch_reader *r)
 {
@@ -85,7 +86,8 @@ void gateways_unregister(struct gateway *g)
     if (!g->registered)
         return;
     pthread_mutex_lock(&gs->lock);
-    if (!change_set(gs, NULL, g, &g->link.conn.loop->reader)) { /* smaller than it was: in place */
+    /* On allocation failure, the connection is removed from the current set in place. */
+    if (!change_set(gs, NULL, g, &g->link.conn.loop->reader)) {
         struct gateway_set *set = atomic_load_explicit(&gs->set, memory_order_relaxed);
         for (size_t i = 0; i < set->count; i++) {
             if (set->gateways[i] == g)
@@ -100,7 +102,8 @@ void gateways_unregister(struct gateway *g)
 
 /* ---- accounts ---- */
 
-/* Each account hears all answers for other clusters, and leaf nodes are told so. */
+/* Subscribes the account to all mapped replies for other clusters. That interest is also advertised to leaf
+ * nodes. */
 static void subscribe_answers(struct gateways *gs, struct account_link *at, struct epoch_reader *r)
 {
     if (at->gateways == NULL || at->gateways->answers)
@@ -131,7 +134,7 @@ static void take_accounts(struct net_loop *l, void *ctx)
         subscribe_answers(gs, at, &l->reader);
     for (size_t i = 0; set != NULL && i < set->count; i++) {
         struct gateway *g = set->gateways[i];
-        /* With new accounts other keys may have been pinned. */
+        /* The reload that changed the accounts may also have changed the pinned certificates. */
         if (g->link.conn.loop != l || g->link.conn.closing || !link_stays_pinned(&g->link))
             continue;
         if (gateway_outbound(g))
@@ -156,7 +159,7 @@ void gateways_send_urls(struct gateways *gs, struct touched *t)
     }
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void on_trouble(int err, int sleep_ms, void *ctx)
 {
@@ -196,7 +199,7 @@ struct gateways *gateways_new(const struct gateways_options *o, struct fabric *f
     return gs;
 }
 
-/* Where others find this server: all of the cluster tell it. */
+/* Sets this server's gateway URL, which all servers of the cluster advertise. */
 static void make_url(struct gateways *gs)
 {
     struct codec_info *info = &gs->options.info;
@@ -258,7 +261,8 @@ bool gateways_connected(const struct gateways *gs)
 
 /* ---- TLS ---- */
 
-/* Of a remote, or of all; NULL: the configuration has no such remote. */
+/* Returns the TLS setting of a remote, or the default one for an empty name. Returns NULL if the
+ * configuration has no such remote. */
 static struct gateway_tls *tls_of(struct gateways *gs, slice remote)
 {
     size_t i = 0;

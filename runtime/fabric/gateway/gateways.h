@@ -5,7 +5,9 @@
  * cluster's interest. A message crosses at most one gateway. Clusters that are not configured are
  * discovered through gossip. See docs/spec/fabric.md, sections 1, 4 and 6.
  *
- * The threading rules are those of fabric.h, whose accounts and routes the gateways use. */
+ * The threading rules are those of fabric.h, whose accounts and routes the gateways use.
+ *
+ * Tests: scenarios_fabric, test_fabric_sim */
 #ifndef FABRIC_GATEWAYS_H
 #define FABRIC_GATEWAYS_H
 
@@ -32,7 +34,7 @@ struct gateways_options {
     const char *host;          /* the listen address */
     uint16_t port;             /* 0: any free port */
     slice name;                /* of this cluster */
-    slice system_account;      /* its name */
+    slice system_account;      /* The name of the system account. */
     struct peer_login login;   /* the credentials required of peers and presented to them */
     const struct gateway_remote *remotes;
     size_t remote_count;

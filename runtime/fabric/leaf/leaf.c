@@ -22,7 +22,7 @@ static void init(struct link *l)
     l->peer.spoke = remote != NULL && !remote->hub;
     if (remote != NULL)
         l->websocket = leaf_is_websocket(remote);
-    else if (l->websocket) /* S2 packs frames that are not compressed themselves */
+    else if (l->websocket) /* S2 is offered only if the WebSocket frames are not compressed already. */
         l->offered_compression =
             websocket_compresses(l->conn.layer) ? COMPRESSION_UNSUPPORTED : l->params->compression.mode;
     if (l->dial != NULL)
@@ -97,7 +97,8 @@ static void end(struct link *l)
     if (f->principal.account != NULL) {
         ledger_release(&f->principal.account->leafnodes, 1);
         account_unbind(f->principal.account, r);
-        /* The report tells the other servers the new counts. The epoch keeps the account for this turn. */
+        /* The report sends the new connection counts to the other servers. The epoch keeps the account alive
+         * for this turn. */
         if (was_in)
             leaf_report(f, CLIENT_LEFT);
     }
@@ -167,8 +168,8 @@ void leaf_permission_violation(struct leaf *f, bool publishes, slice subject)
     link_close(&f->link, "Protocol Violation");
 }
 
-/* The connection stays: what the other side says may be about one line. But some things will be no better in
- * a second. */
+/* Handles an -ERR from the peer. The connection stays open, except after a detected loop, because the error
+ * may concern only one line. Errors that an immediate reconnect would not fix delay the next dial. */
 static void on_err(struct link *l, slice text)
 {
     bool loop = has(text, "Loop detected");
@@ -180,7 +181,7 @@ static void on_err(struct link *l, slice text)
         link_close(l, "Protocol Violation");
 }
 
-/* The settings of a remote are renewed by leaf_remotes.c. */
+/* Applies a reload to the connection. leaf_remotes.c renews the settings of a remote. */
 static void renewed(struct link *l)
 {
     struct leaf_inbound_state *e = leaf_inbound_state_use(leaf_nodes_of(leaf_of(l)));
@@ -191,7 +192,8 @@ static void renewed(struct link *l)
     leaf_reauthenticate(leaf_of(l));
 }
 
-/* An account may have several hubs, so a near one lowers the value only in steps. */
+/* Among other things, updates the account's hub_rtt. An account may have several hubs, so a near one lowers
+ * that value only in steps. */
 static void on_pong(struct link *l)
 {
     if (leaf_of(l)->at == NULL)

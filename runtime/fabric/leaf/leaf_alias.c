@@ -1,5 +1,6 @@
-/* The hub's names for the accounts of this server. Requests that have come through an import say for whom
- * they are; in another system that is the account to which ours is bound there (docs/spec/fabric.md 5.12). */
+/* The hub's names for this server's accounts. A request that has passed an import names its account in the
+ * Nats-Request-Info header. Toward the hub, that must be the hub's account to which ours is bound
+ * (docs/spec/fabric.md 5.12). */
 #include "fabric/leaf/leaf_private.h"
 
 #include "delivery/client_info.h"
@@ -9,7 +10,7 @@
 
 struct leaf_alias {
     struct leaf_alias *next;
-    slice ours, theirs; /* behind it */
+    slice ours, theirs; /* Both names point into `text`. */
     uint8_t text[];
 };
 
@@ -67,7 +68,8 @@ void leaf_aliases_free(struct leaf_nodes *n)
     pthread_mutex_destroy(&n->alias_lock);
 }
 
-/* In the words of the header: false when the hub calls it the same. */
+/* Writes the client info as JSON, with the hub's name for its account. Returns false if the account has no
+ * alias, and on allocation failure. */
 static bool write_info(struct leaf_nodes *n, struct client_info *info, struct codec_out *out)
 {
     pthread_mutex_lock(&n->alias_lock);
@@ -96,7 +98,7 @@ bool leaf_rename_requestor(struct leaf *f, struct message *m, struct codec_out *
                                     codec_out_slice(&json));
         if (codec_out_ok(&rest) && codec_out_ok(hdr)) {
             m->hdr = codec_out_slice(hdr);
-            m->body = NULL; /* it has the old one */
+            m->body = NULL; /* The shared body still has the old headers. */
         }
     }
     free(rest.ptr);

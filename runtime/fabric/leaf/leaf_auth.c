@@ -24,7 +24,8 @@ static slice guessed_name(const struct leaf_check *c)
     return c->request.token.len > 0 ? SLICE_EMPTY : c->request.user;
 }
 
-/* The key in the JWT of an auth callout service is temporary, and names nobody. */
+/* Returns the user's name for logs and monitoring. The key in a JWT from an auth callout service is
+ * temporary, so the presented JWT is used instead. */
 static slice user_name(const struct leaf_check *c)
 {
     const struct login *login = &c->auth.login;
@@ -91,12 +92,13 @@ static void know_user(struct leaf *f, const struct leaf_check *c)
         return;
     f->issuer = strndup((const char *)slice_ptr(login->user->issuer), login->user->issuer.len);
     f->tags = tags_as_json(&login->user->tags);
-    if (!login->bearer) /* a bearer JWT lets in whoever has it */
+    if (!login->bearer) /* A bearer JWT is a secret, because it is enough to log in. */
         f->jwt = strndup((const char *)slice_ptr(said->jwt), said->jwt.len);
 }
 
-/* A peer filters messages and interest by the permissions that it received in the handshake, and sends no
- * withheld interest later. So it must reconnect to use new rights. This side alone enforces lost ones. */
+/* Applies changed permissions. A peer filters messages and interest by the permissions that it received in
+ * the handshake, and never sends withheld interest later. So wider permissions need a reconnect, while this
+ * side alone enforces narrower ones. */
 static void follow_rules(struct leaf *f, const struct leaf_rules *before)
 {
     if (!leaf_rules_cover(before, leaf_rules_of(f))) {
@@ -109,7 +111,8 @@ static void follow_rules(struct leaf *f, const struct leaf_rules *before)
     leaf_follow_account(f);
 }
 
-/* A connection that was checked again stays in its account, with what it may do now. */
+/* Applies a successful reauthentication: updates the permissions, or closes the connection if its account has
+ * changed. */
 static void keep_in(struct leaf *f, const struct leaf_check *c)
 {
     const struct leaf_rules *before = leaf_rules_of(f); /* valid for this turn */
@@ -121,7 +124,8 @@ static void keep_in(struct leaf *f, const struct leaf_check *c)
         follow_rules(f, before);
 }
 
-/* Keeps the check, or frees it. */
+/* Admits or refuses the connection. Keeps the check for later reauthentications, or frees it if the
+ * connection is closing. */
 static void conclude(struct leaf_check *c)
 {
     struct leaf *f = c->leaf;
@@ -149,7 +153,8 @@ static void conclude(struct leaf_check *c)
         return;
     }
     f->known = c;
-    if (f->principal.judged_by != accounts_generation(table_of(f))) /* it changed before we were listed */
+    /* The accounts changed before a reload could see this connection. */
+    if (f->principal.judged_by != accounts_generation(table_of(f)))
         link_renew(&f->link, &c->loop->touched);
 }
 
@@ -161,7 +166,7 @@ static bool names(const struct cert_identity *id, const struct cert_candidate *c
                               : slice_eq(c->text, user);
 }
 
-/* Whom the certificate names; what CONNECT says does not count. */
+/* Returns the listener's user that the certificate names, or NULL. The user in CONNECT is ignored. */
 static const struct leaf_login *login_by_certificate(struct leaf *f, const struct leaf_options *o,
                                                      const struct auth_request *req)
 {
@@ -190,7 +195,7 @@ static const struct leaf_login *login_of(const struct leaf_options *o, const str
     return NULL;
 }
 
-/* A reload changes nothing of a login but its rate limit. */
+/* Returns the login's current rate limit, which is the only part of it that a reload can change. */
 static struct rate_limit login_rate(struct leaf *f, const struct leaf_login *l)
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
@@ -218,7 +223,7 @@ static enum auth_verdict by_login(struct leaf_check *c, const struct accounts *t
     return auth_begin_as(&c->auth, t, &c->request, u.account == NULL ? NULL : &u, r);
 }
 
-/* Nobody asks who it is: it gets the account that the listener has for such. */
+/* Starts the check when no authentication is required. The peer gets the listener's default account. */
 static enum auth_verdict by_nothing(struct leaf_check *c, const struct accounts *t)
 {
     slice name = leaf_nodes_of(c->leaf)->options.account;
@@ -238,9 +243,9 @@ static enum auth_verdict begin(struct leaf_check *c)
                                      : by_nothing(c, t);
 }
 
-/* ---- a service decides ---- */
+/* ---- auth callout ---- */
 
-/* Its word counts, whatever the server's own check has found. */
+/* Replaces the result of the server's own check with the auth callout service's decision. */
 static void answered(void *ctx, struct client_callout_result *r)
 {
     struct leaf_check *c = ctx;
@@ -277,7 +282,8 @@ static slice name_of(const struct accounts *t, const struct leaf_check *c)
     return u != NULL ? u->name : SLICE_EMPTY;
 }
 
-/* true: the service is asked, and the connection waits. */
+/* Sends the login to the auth callout service if one applies. Returns true if it did so: the connection is
+ * then parked until the response. */
 static bool call_out(struct leaf_check *c, bool parked)
 {
     struct leaf *f = c->leaf;
@@ -312,7 +318,7 @@ static bool call_out(struct leaf_check *c, bool parked)
                                     .proxied = c->auth.proxy[0] != '\0'};
     c->asked = true;
     if (!client_callout_begin(&g, &config, answered, c)) {
-        auth_cancel(&c->auth, &c->loop->reader); /* nobody else may let it in */
+        auth_cancel(&c->auth, &c->loop->reader); /* The server's own check must not admit the peer. */
         c->overloaded = true;
         return false;
     }
@@ -333,7 +339,8 @@ static void fetched(struct net_task *task, struct net_loop *l)
     done(CONTAINER_OF(task, struct leaf_check, wish));
 }
 
-/* Operator mode: the account must come from somewhere first. */
+/* Starts loading the user's account, in operator mode. Returns false if no load can be started, or if this
+ * check has already tried one. */
 static bool fetch(struct leaf_check *c)
 {
     if (c->fetched)
@@ -485,7 +492,8 @@ void leaf_reauthenticate(struct leaf *f)
     }
     if (!check_websocket_pin(f))
         return;
-    enum principal_review r = c == NULL ? PRINCIPAL_CURRENT : review(f, c, t); /* NULL: a check is running */
+    /* `c` is NULL while a check is running. */
+    enum principal_review r = c == NULL ? PRINCIPAL_CURRENT : review(f, c, t);
     if (r == PRINCIPAL_STAYS)
         leaf_follow_account(f);
     else if (r == PRINCIPAL_GONE)
@@ -515,7 +523,7 @@ void leaf_store_certificate(struct leaf *f)
 void leaf_auth_cancel(struct leaf *f)
 {
     if (f->check != NULL) {
-        f->check->leaf = NULL; /* the job's end frees it */
+        f->check->leaf = NULL; /* The check is freed when its job ends. */
         f->check->entry.abandoned = true;
     }
     f->check = NULL;

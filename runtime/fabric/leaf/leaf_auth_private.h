@@ -22,12 +22,13 @@ struct leaf_check {
     struct auth_request request;
     struct account_load_request wish;
     struct login_entry entry;
-    const struct client_callout_result *answer; /* of an auth callout service, while it is applied; or NULL */
-    /* an account fetch, and an auth callout, have been started */
+    /* The auth callout service's result while it is being applied, or NULL. */
+    const struct client_callout_result *answer;
+    /* Whether an account load, and an auth callout, have been started. */
     bool fetched, asked;
     bool overloaded;                   /* the server was too busy to check the credentials */
     bool again;                        /* a reauthentication, which only keeps or closes the connection */
-    struct codec_leaf_connect connect; /* its strings follow */
+    struct codec_leaf_connect connect; /* Its strings are stored in `strings`. */
     uint8_t strings[];
 };
 

@@ -20,8 +20,8 @@ void leaf_choice_begin(struct leaf *f)
                  hash_bytes(f->principal.account->name, hash_bytes(cluster, 0)));
 }
 
-/* The server's own subjects and replies are left out. So is a subject for which the hub's permissions refuse
- * the group: the hub would choose nobody. */
+/* Returns whether the hub chooses a server for this subject. It does not for the server's own subjects and
+ * replies, nor where its permissions refuse the queue group, because it would then choose no server. */
 bool leaf_choice_applies(struct leaf *f, slice subject)
 {
     return f->choice_group[0] != '\0' && !slice_starts(subject, SLICE_LIT("$")) &&

@@ -1,4 +1,4 @@
-/* Messages over a leaf connection: docs/spec/fabric.md 5.5.1 and 5.6. */
+/* Forwards messages over a leaf connection, in both directions: docs/spec/fabric.md 5.5.1 and 5.6. */
 #include "fabric/link/frame.h"
 #include "account/mapping.h"
 #include "delivery/api_guard.h"
@@ -19,8 +19,8 @@ static bool is_mqtt_delivery(const struct message *m)
     return slice_starts(m->subject, SLICE_LIT(LEAF_MQTT_DELIVERY)) && m->shown.len > 0;
 }
 
-/* Every subject with rules of its own begins with $ or _: MQTT's, JetStream's, and the prefixes of replies.
- * Only the lists decide about the others, so these may be part of a run. */
+/* Returns whether only the permission lists apply to the subject, so that it may be part of a run. Every
+ * subject with special rules begins with $ or _: MQTT's, JetStream's, and the prefixes of replies. */
 static bool is_ordinary(slice subject)
 {
     return subject.len > 0 && subject.ptr[0] != '$' && subject.ptr[0] != '_';
@@ -42,7 +42,8 @@ static bool wants_literally(struct delivery *d, struct leaf *f, struct account *
     return found;
 }
 
-/* The groups of a frame have passed `accepts`; the first one stands for all. */
+/* Returns whether the peer may receive the message, and counts it as withheld otherwise. All groups of the
+ * frame have passed `accepts`, so only the first is checked. */
 static bool may_get(struct delivery *d, struct account *a, const struct delivery_frame *to,
                     const struct message *m)
 {
@@ -96,7 +97,8 @@ static bool skip_delivery(struct delivery *d, struct origin *from, struct accoun
         return false;
     if (f->link.header_allowance > 0) /* The peer is midge. */
         return send_frame(d, from, a, to, placeholder);
-    if (from->from == FROM_LEAF) /* It has chosen the reply subject, and may have no right to it. */
+    /* Another leaf node has chosen the reply subject, and may not be allowed to publish to it. */
+    if (from->from == FROM_LEAF)
         return false;
     struct message ack = {.subject = m->reply};
     message_sizes(&ack, &room.sizes);
@@ -201,8 +203,9 @@ struct requester {
     slice sent, mapped; /* the request's subject before and after the account's mappings */
 };
 
-/* The lists judge subjects as they cross the connection. So if the peer has reached the API through a
- * mapping, such as its domain's, it needs a related call under that prefix too. */
+/* Returns whether the peer may publish to a subject that its request implies. Permissions apply to subjects
+ * as they cross the connection. So if the peer has reached the API through a mapping, such as its domain's, a
+ * related API call is checked under the same prefix. */
 static bool allows(void *ctx, slice subject)
 {
     const struct requester *r = ctx;
@@ -224,8 +227,8 @@ static bool checks_targets(const struct leaf *f)
            (leaf_hardening(f)->check_targets || permissions_have_grants(f->principal.perms));
 }
 
-/* Returns whether the message is a dead letter that the user's permissions can judge. It warns once of any
- * other, because a hub does not know which accounts and domains lie beyond a link. */
+/* Returns whether the message is a dead letter that can be checked against the user's permissions. It warns
+ * once of any other dead letter, because a hub does not know which accounts and domains lie beyond a link. */
 static bool checks_dead_letter(struct leaf *f, const struct message *m)
 {
     if (f->principal.perms == NULL || m->hdr.len == 0 || !targets_is_published_dead_letter(m))

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define ANSWER        (2 * NS_PER_SECOND)     /* ns for a hub to answer CONNECT */
+#define ANSWER        (2 * NS_PER_SECOND)     /* The ns that a hub may take to reply to CONNECT. */
 #define STRINGS(json) (4 * (json).len + 1024) /* room for the strings of a document */
 
 static void keep(char *to, size_t size, slice text)
@@ -16,7 +16,7 @@ static void keep(char *to, size_t size, slice text)
     snprintf(to, size, "%.*s", LOG_SLICE(text));
 }
 
-/* ---- what this side says ---- */
+/* ---- sending ---- */
 
 static void make_nonce(struct leaf *f)
 {
@@ -26,7 +26,7 @@ static void make_nonce(struct leaf *f)
         f->nonce[i] = (uint8_t)letters[f->nonce[i] % 64];
 }
 
-/* What its user may do, if it is limited. */
+/* Adds the permissions of the connection's user to the INFO, if it has any. */
 static void put_rights(const struct leaf *f, struct codec_info *info)
 {
     const struct leaf_rules *r = leaf_rules_of(f);
@@ -38,7 +38,8 @@ static void put_rights(const struct leaf *f, struct codec_info *info)
     info->has_export = info->may_export.allow.count + info->may_export.deny.count > 0;
 }
 
-/* This server's cluster. A name that may still change is not told: then it is `otherwise`. */
+/* Returns this server's cluster name. Returns `otherwise` if there is none, or if the name is a generated one
+ * that may still change. */
 slice leaf_cluster_now(const struct leaf *f, char name[ROUTE_NAME], slice otherwise)
 {
     bool dynamic;
@@ -46,7 +47,7 @@ slice leaf_cluster_now(const struct leaf *f, char name[ROUTE_NAME], slice otherw
     return dynamic || name[0] == '\0' ? otherwise : slice_str(name);
 }
 
-/* The first one, or the one that answers CONNECT. */
+/* Sends the first INFO or, with `answer`, the INFO that replies to CONNECT. */
 static void send_info(struct leaf *f, bool answer)
 {
     char cluster[ROUTE_NAME];
@@ -80,7 +81,8 @@ static void send_info(struct leaf *f, bool answer)
     link_send_lines(&f->link, &out, &f->link.conn.loop->touched);
 }
 
-/* All that a hub wants of an INFO: who dials is named by CONNECT. */
+/* Sends the INFO with which a soliciting server negotiates compression. The hub needs no other fields,
+ * because CONNECT identifies the peer. */
 static void send_compression(struct leaf *f)
 {
     struct codec_out out = {.grow = delivery_text_grow};
@@ -141,7 +143,7 @@ void leaf_send_first_info(struct leaf *f)
     send_info(f, false);
 }
 
-/* ---- the peer is who it says ---- */
+/* ---- binding the peer to its account ---- */
 
 static void know_peer(struct leaf *f, slice cluster, slice name)
 {
@@ -150,7 +152,8 @@ static void know_peer(struct leaf *f, slice cluster, slice name)
     keep(f->name, sizeof f->name, name);
 }
 
-/* It counts as a connection and as a leaf node of its account. */
+/* Binds the connection to the account, where it counts both as a connection and as a leaf node. Returns false
+ * at either limit. */
 static bool join(struct leaf *f, struct account *a)
 {
     if (!ledger_reserve(&a->leafnodes, 1))
@@ -196,7 +199,7 @@ static bool refuse_stranger(struct leaf *f, const struct codec_leaf_connect *c)
     return true;
 }
 
-/* The first three numbers of a version, as one. */
+/* Packs the first three numbers of a version into one integer that can be compared. */
 static uint64_t version_number(slice text)
 {
     uint64_t parts[3] = {0};
@@ -304,13 +307,14 @@ static void begin(struct leaf *f, const struct codec_info *info)
     leaf_reauthenticate(f); /* its account may have changed during the handshake */
 }
 
-/* The connection is as safe as it will be. */
+/* Continues the handshake after TLS is established or found unnecessary: negotiates compression, or else
+ * sends CONNECT. */
 static void go_on(struct leaf *f)
 {
     struct link *l = &f->link;
     if (link_negotiate_compression(l, slice_str(f->offered_compression))) {
         send_compression(f);
-        link_start_compression(l); /* the hub says INFO once more, and hears CONNECT then */
+        link_start_compression(l); /* The hub sends another INFO, and CONNECT follows that. */
         leaf_await(f, ANSWER);
     } else if (!l->conn.closing) {
         send_connect(f);
@@ -329,18 +333,19 @@ void leaf_secured(struct link *l)
     }
     f->secured = true;
     if (l->dial == NULL)
-        net_disarm(l->conn.loop, &f->hub_timer); /* of the handshake */
+        net_disarm(l->conn.loop, &f->hub_timer); /* This ends the timeout of the TLS handshake. */
     if (l->dial == NULL && leaf_inbound_state_of(f)->inbound.tls_map)
         leaf_store_certificate(f);
     if (l->dial != NULL && !f->received_info && leaf_is_websocket(leaf_remote_of(f)))
         leaf_upgrade(f);
     else if (l->dial == NULL)
-        leaf_send_first_info(f); /* unless it has heard it in clear text */
+        leaf_send_first_info(f); /* This does nothing if the INFO was sent before TLS. */
     else if (f->received_info)
         go_on(f);
 }
 
-/* The hub may demand TLS, or the configuration. */
+/* Starts TLS if the hub or the configuration requires it. Returns true if the handshake has begun or the
+ * connection was closed. */
 static bool begin_tls(struct leaf *f, const struct codec_info *info)
 {
     const struct leaf_remote *remote = leaf_remote_of(f);
@@ -377,7 +382,8 @@ static bool is_wrong_port(struct leaf *f, const struct codec_info *info)
     return true;
 }
 
-/* The first INFO: is this a server that takes leaf nodes? */
+/* Handles the hub's first INFO: checks that the port accepts leaf nodes, binds the account, and continues the
+ * handshake. */
 static void meet(struct leaf *f, const struct codec_info *info)
 {
     struct link *l = &f->link;
@@ -407,7 +413,7 @@ static void meet(struct leaf *f, const struct codec_info *info)
         go_on(f);
 }
 
-/* What a spoke says of itself in INFO is of no use here but for that. */
+/* Handles an INFO on an accepted connection, where it serves only to negotiate compression. */
 static void hear_spoke(struct leaf *f, const struct codec_info *info)
 {
     struct link *l = &f->link;
@@ -434,8 +440,8 @@ static void hear(struct leaf *f, const struct codec_info *info)
         send_connect(f);
     if (f->link.conn.closing)
         return;
-    /* A new list starts from its beginning, so hubs that refuse the login would hide the URLs after theirs.
-     */
+    /* Storing a new URL list restarts the dial at its first entry. So it is stored only once before the login
+     * succeeds, or hubs that refuse the login would hide the URLs after theirs. */
     struct leaf_dial *d = (struct leaf_dial *)f->link.dial;
     if (d->found == NULL || f->at != NULL || info->connect_info || !f->info_on_connect)
         leaf_store_urls(d, info);

@@ -1,9 +1,10 @@
-/* What each side of a leaf connection wants: docs/spec/fabric.md 5.5.
+/* Exchanges subscription interest over a leaf connection: docs/spec/fabric.md 5.5.
  *
- * What a leaf node is told depends on who wants it: not on what it wants itself, nor on what the other
- * servers of its cluster want. So each account remembers which of its subscriptions came from other servers,
- * and a change of a subject tallies those once, and then costs one step for each leaf node. A change that no
- * leaf node can notice costs no such step. `adverts` keeps what each has heard already.
+ * The interest that is advertised to a leaf node depends on its origin: it excludes the leaf node's own
+ * interest, and that of the other servers of its cluster. So each account remembers which of its
+ * subscriptions came from other servers, and a change of a subject tallies those once, and then costs one
+ * step for each leaf node. A change that no leaf node can notice costs no such step. `adverts` records what
+ * each connection has been sent.
  *
  * An isolated connection costs nothing for the interest of other leaf nodes, neither when that changes nor
  * when the connection is new: such interest has a table of its own, and is not in the catalog. */
@@ -19,14 +20,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* ---- what other servers want ---- */
+/* ---- the subscriptions of other servers ---- */
 
 /* The origin of a remote subscription decides which leaf connections receive it. */
 enum remote_sub_kind {
-    REMOTE_SUB_IMPORT, /* all */
-    REMOTE_SUB_SERVER, /* of a client of another server: those whose hub we are */
-    REMOTE_SUB_REMOTE, /* of another server's leaf node, or of our hub: the same, unless they are isolated */
-    REMOTE_SUB_LEAF,   /* of a leaf node of ours: all that are not isolated */
+    REMOTE_SUB_IMPORT, /* An import or a mapping: advertised to all leaf connections. */
+    /* From a client of another server: advertised to the connections on which this server is the hub. */
+    REMOTE_SUB_SERVER,
+    /* From another server's leaf node, or from our hub: like REMOTE_SUB_SERVER, but not to isolated
+     * connections. */
+    REMOTE_SUB_REMOTE,
+    /* From a leaf node of this server: advertised to all connections that are not isolated. */
+    REMOTE_SUB_LEAF,
     REMOTE_SUB_KINDS
 };
 
@@ -69,7 +74,7 @@ static const struct remote_sub *wish_after(const struct leaf_account *a, uint64_
     return next == NULL && (w == NULL || reaches_isolated(w->kind)) ? first_wish(&a->leaf_subs, hash) : next;
 }
 
-/* For who looks at its leaf node. */
+/* Updates the subscription count that monitoring shows for the subscription's leaf connection. */
 static void count_interest(const struct sub *sub, int64_t by)
 {
     struct leaf *f = leaf_of_sub(sub);
@@ -111,14 +116,15 @@ static struct remote_sub *find_later_wish(const struct leaf_account *a, const st
     return CONTAINER_OF(link, struct remote_sub, link);
 }
 
-/* Takes constant time, however many servers want the subject. */
+/* Removes the record of a remote subscription in constant time, however many servers subscribe to the
+ * subject. */
 static void remove_wish(struct leaf_account *a, const struct sub *sub, unsigned kind)
 {
     uint64_t hash = hash_of(a, sub_subject(sub), sub_queue(sub));
     struct remote_sub *head = first_wish(table_for(a, kind), hash);
     struct remote_sub *w = head != NULL && head->sub == sub ? head : find_later_wish(a, sub);
     if (w == NULL)
-        return; /* there was no memory for it */
+        return; /* It was never recorded, because an allocation failed. */
     if (w->next != NULL)
         w->next->previous = w->previous;
     if (w != head) {
@@ -188,15 +194,17 @@ static void catalog_release(struct leaf_catalog *c)
     c->filled = c->lossy = false;
 }
 
-/* ---- what a leaf node is told ---- */
+/* ---- advertising to leaf nodes ---- */
 
-/* Not another server's: a subject that this one takes to other accounts or subjects. */
+/* Returns whether the subscription stands for a local service import or mapping, and not for another
+ * server. */
 static bool is_import(const struct sub *sub)
 {
     return delivery_kind(sub) == DELIVERY_SERVICE_IMPORT;
 }
 
-/* The cluster whose leaf nodes want it; a route's sid begins with it. */
+/* Returns the leaf cluster that the subscription comes from, or an empty slice. For a route, it is the first
+ * part of the sid. */
 static slice cluster_of(const struct sub *sub)
 {
     const struct delivery_peer *from = (const struct delivery_peer *)sub->target;
@@ -225,7 +233,8 @@ static bool hears(const struct leaf *to, enum remote_sub_kind kind)
                                          (kind == REMOTE_SUB_LEAF || !to->link.peer.spoke));
 }
 
-/* A wish is never advertised to its owner: the cluster that it comes from or, without one, the connection. */
+/* Returns the key of a remote subscription's owner: its leaf cluster or, without one, its connection. A
+ * subscription is never advertised to its owner. */
 static struct adverts_key owner_key(enum remote_sub_kind kind, const void *peer, slice cluster)
 {
     uint64_t who = cluster.len > 0 ? 0 : (uint64_t)(uintptr_t)peer;
@@ -242,8 +251,8 @@ static bool same_owner(const struct adverts_key *a, const struct adverts_key *b)
     return a->account == b->account && slice_eq(a->subject, b->subject);
 }
 
-/* Returns how many members other servers have, as the connection sees it; for plain interest 0 or 1. Walks
- * the wishes for the subject. */
+/* Returns the number of queue members on other servers that this connection may see, or 0 or 1 for plain
+ * interest. It walks the subject's remote subscriptions. */
 static uint64_t count_for(const struct leaf_account *a, const struct leaf *to, slice subject, slice queue)
 {
     uint64_t hash = hash_of(a, subject, queue), n = 0;
@@ -262,15 +271,17 @@ static uint64_t count_for(const struct leaf_account *a, const struct leaf *to, s
     return n;
 }
 
-/* The wishes for one subject, summed up so that each connection's count takes one step. */
+/* The sums of the remote subscriptions of one subject, from which each connection's count takes one step. */
 struct tally {
     uint64_t all[REMOTE_SUB_KINDS];
     struct adverts by_owner;
 };
 
-enum { TALLY_FROM = 8 }; /* wishes; fewer are walked for each connection */
+/* With fewer remote subscriptions than this, they are walked for each connection instead. */
+enum { TALLY_FROM = 8 };
 
-/* Returns false when the wishes are few, or on allocation failure. Free `by_owner` in any case. */
+/* Sums up the subject's remote subscriptions. Returns false if there are few, or on allocation failure. The
+ * caller frees `by_owner` in any case. */
 static bool make_tally(const struct leaf_account *a, slice subject, slice queue, struct tally *t)
 {
     uint64_t hash = hash_of(a, subject, queue), before;
@@ -304,8 +315,9 @@ static uint64_t tallied_for(const struct tally *t, const struct leaf *to)
     return n;
 }
 
-/* Returns whether a connection may notice that this wish has come or gone. None does if all are isolated from
- * it, or if it is plain interest that two other owners of its kind have, too. */
+/* Returns whether adding or removing this subscription may change what any connection is sent. It does not if
+ * all connections are isolated from it, or if it is plain interest that two other owners of its kind have
+ * too. */
 static bool is_noticed(struct leaf_account *a, const struct sub *sub, enum remote_sub_kind kind)
 {
     uint64_t hash = hash_of(a, sub_subject(sub), sub_queue(sub));
@@ -326,7 +338,8 @@ static bool is_noticed(struct leaf_account *a, const struct sub *sub, enum remot
     return true;
 }
 
-/* Does this server import or map the subject? A hub says so whatever may cross. */
+/* Returns whether this server imports or maps the subject. A hub advertises such a subject even if the
+ * permissions would not. */
 static bool is_imported(const struct leaf_account *a, slice subject, slice queue)
 {
     uint64_t hash = hash_of(a, subject, queue);
@@ -336,8 +349,8 @@ static bool is_imported(const struct leaf_account *a, slice subject, slice queue
     return w != NULL;
 }
 
-/* JetStream answers its accounts by an import in a cluster, and by a subscription of theirs on a single
- * server. */
+/* Returns whether the subject is an import, a mapping or the JetStream API, which a hub advertises despite
+ * the permissions. The API is an import in a cluster, but a local subscription on a single server. */
 static bool is_api(const struct leaf_account *a, const struct leaf *f, slice subject, slice queue,
                    uint64_t local)
 {
@@ -346,7 +359,9 @@ static bool is_api(const struct leaf_account *a, const struct leaf *f, slice sub
     return !f->hides_api && (local > 0 || is_imported(a, subject, queue));
 }
 
-/* A Go leaf node that is sent this wildcard also applies its deny_imports to what it exports. */
+/* Hides $JS.API.> from the peer if neither this server nor the account has JetStream, because a Go leaf node
+ * that is sent this wildcard also applies its deny_imports to what it exports. Returns whether the setting
+ * has changed. */
 bool leaf_follow_jetstream(struct leaf *f)
 {
     const struct account_jetstream *js =
@@ -423,9 +438,9 @@ void leaf_interest_changed(struct account_link *at, struct epoch_reader *caller,
     pthread_mutex_unlock(&a->lock);
 }
 
-/* ---- what routes are told ---- */
+/* ---- advertising to routes ---- */
 
-/* Is it a leaf node of ours that wants it? */
+/* Returns whether the subscription comes from a leaf node whose hub is this server. */
 static bool is_ours(const struct sub *sub)
 {
     const struct delivery_peer *from = (const struct delivery_peer *)sub->target;
@@ -453,7 +468,8 @@ static void tell_routes(struct account_link *at, struct epoch_reader *caller, co
 {
     slice cluster = cluster_of(sub), subject = sub_subject(sub), queue = sub_queue(sub);
     const struct route_set *routes = atomic_load_explicit(&at->fabric->routes, memory_order_acquire);
-    if (is_ours(sub) && routes != NULL && routes->count > 0) /* a route that comes later asks for all */
+    /* A route that connects later gets all interest by a replay. */
+    if (is_ours(sub) && routes != NULL && routes->count > 0)
         route_leaf_interest(at, caller, origin_text(cluster), subject, queue,
                             count_of(at->leafs, cluster, subject, queue));
 }
@@ -473,7 +489,7 @@ void leaf_each_origin(struct leaf_account *a, slice subject, slice queue,
     pthread_mutex_unlock(&a->lock);
 }
 
-/* ---- the hook for what comes from other servers ---- */
+/* ---- the sublist's hook for remote subscriptions ---- */
 
 void leaf_remote_changed(void *ctx, struct epoch_reader *caller, const struct sub *sub, bool came,
                          uint64_t local)
@@ -536,7 +552,7 @@ static bool replay_step(struct leaf *f)
     return more;
 }
 
-/* A page a turn: a million subscriptions hold up nobody. */
+/* Replays one page in each turn, so that a million subscriptions do not stall the loop. */
 static void replay_some(void *ctx)
 {
     struct leaf *f = ctx;
@@ -595,7 +611,8 @@ static void refuse_loop(struct leaf *f)
                 LOG_SLICE(f->principal.account->name));
 }
 
-/* Is the hub's cluster a leaf node of ours already? */
+/* Returns whether the dialled hub's cluster is already connected as a leaf node of this server, which would
+ * form a loop. */
 static bool comes_round(const struct leaf *f, const struct leaf *others)
 {
     if (f->link.dial == NULL || f->cluster[0] == '\0')
@@ -640,9 +657,10 @@ void leaf_readvertise(struct leaf *f)
     replay_some(f);
 }
 
-/* ---- the peer's ---- */
+/* ---- the peer's interest ---- */
 
-/* These are about this connection alone. */
+/* Returns whether the subject is for loop detection or gateway replies. Such interest does not follow stream
+ * imports. */
 static bool is_own_affair(slice subject)
 {
     return slice_starts(subject, SLICE_LIT("$LDS.")) || slice_starts(subject, SLICE_LIT("_GR_."));

@@ -1,4 +1,5 @@
-/* By which key this server says who it is towards a hub: docs/spec/fabric.md 5.3. */
+/* Reads the nkey or credentials file with which this server logs in to a hub, and signs the hub's nonce:
+ * docs/spec/fabric.md 5.3. */
 #include "fabric/leaf/leaf_private.h"
 
 #include "base/container_of.h"
@@ -13,7 +14,7 @@
 
 #define FILE_MAX 65536 /* bytes of a credentials file */
 
-/* NULL, or what is wrong: as the Go server puts it. */
+/* Reads the credentials file into the dial. Returns NULL, or an error text in the Go server's words. */
 static const char *read_file(struct leaf_dial *d, const char *path)
 {
     FILE *f = fopen(path, "rb");

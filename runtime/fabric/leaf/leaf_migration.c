@@ -1,5 +1,5 @@
-/* A hub that is out of reach. With `migrate` other servers of the cluster, which may still reach theirs, lead
- * the streams of the account until it is there again. [first loop] */
+/* [first loop] Handles an unreachable hub. With `migrate`, other servers of the cluster, which may still
+ * reach their hub, lead the account's streams until this server reaches its hub again. */
 #include "fabric/leaf/leaf_private.h"
 
 #include "base/container_of.h"
@@ -22,13 +22,15 @@ static void on_impatient(void *ctx)
     tell(ctx, false);
 }
 
-/* Without a delay it is said before each attempt but the first; and again, as there may be new streams. */
+/* Without a migration delay, the hub is reported as unreachable before every attempt but the first. The
+ * report is repeated because there may be new streams. */
 bool leaf_next_attempt(struct dial *dial)
 {
     struct leaf_dial *d = CONTAINER_OF(dial, struct leaf_dial, dial);
     struct net_loop *l = loop_of(dial->owner);
     leaf_take_urls(d);
-    accounts_lookup(d->params.accounts, d->remote.account); /* needed when the hub answers */
+    /* Start loading the account, which is needed when the hub replies. */
+    accounts_lookup(d->params.accounts, d->remote.account);
     if (!d->remote.migrate)
         return false;
     if (d->remote.migrate_delay <= 0 && dial->attempts > 0)

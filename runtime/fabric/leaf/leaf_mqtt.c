@@ -1,4 +1,4 @@
-/* What a leaf connection does for MQTT beyond its permissions: delivery/mqtt_edge.h. */
+/* The MQTT rules of a leaf connection, apart from its permissions. delivery/mqtt_edge.h defines the terms. */
 #include "account/reply_prefix.h"
 #include "account/share.h"
 #include "delivery/mqtt_edge.h"
@@ -11,7 +11,8 @@
 static const char *const wide[] = {"$MQTT.msgs.>", "$MQTT.rmsgs.>", "$MQTT.qos2.in.>", "$MQTT.out.>",
                                    "$MQTT.JSA.*.SP.*.*"};
 
-/* Returns whether the interest may be that of a stream in an importing account, whose wants stay there. */
+/* Returns whether another account imports the subject. The interest may then be that of a stream in the
+ * importing account, whose wants (mqtt_edge.h) do not reach this one. */
 static bool is_imported(const struct leaf *f, slice subject)
 {
     const struct accounts *all = accounts_now(f->link.params->accounts);
@@ -29,7 +30,8 @@ static bool is_imported(const struct leaf *f, slice subject)
 
 bool leaf_mqtt_hides(const struct leaf *f, slice subject)
 {
-    /* A leaf node that sees the hub's mark waits for replies, which its lists may withhold. */
+    /* A leaf node that sees this subscription of the hub waits for sync replies. So it is hidden if the
+     * permissions would withhold them. */
     if (slice_eq_str(subject, MQTT_SYNC "hub"))
         return !leaf_rules_to_peer(leaf_rules_of(f), subject, SLICE_EMPTY, SLICE_EMPTY);
     if (!leaf_nodes_of(f)->options.mqtt_edge || f->serves_mqtt || leaf_rules_same_domain(leaf_rules_of(f)))
@@ -41,7 +43,8 @@ bool leaf_mqtt_hides(const struct leaf *f, slice subject)
     return false;
 }
 
-/* Each login saves a record, and a server with connected sessions pings their queues. */
+/* Detects that the peer serves MQTT sessions from this edge server's streams, and then advertises their wide
+ * subjects. Each login saves a session record, and a server with connected sessions pings their queues. */
 void leaf_mqtt_note(struct leaf *f, const struct message *m)
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
@@ -84,8 +87,8 @@ const struct message *leaf_mqtt_unwrap(const struct message *m, struct message *
     return room;
 }
 
-/* Such a message has passed no allow list under its own subject, so no mapping, client or other server gets
- * it. */
+/* A sync message has not been checked against the allow lists under its own subject. So only MQTT's sync
+ * service gets it, and no mapping, client or other server. */
 bool leaf_mqtt_take(struct leaf *f, struct delivery *d, struct origin *from, struct message *m)
 {
     if (!slice_starts(reply_prefix_strip(m->subject), SLICE_LIT(MQTT_SYNC)))
@@ -95,13 +98,13 @@ bool leaf_mqtt_take(struct leaf *f, struct delivery *d, struct origin *from, str
         struct delivery_service *s = (struct delivery_service *)r->plain[i]->target;
         if (delivery_kind(r->plain[i]) == DELIVERY_SERVICE &&
             slice_starts(sub_subject(r->plain[i]), SLICE_LIT(MQTT_SYNC)) && !s->traces)
-            s->take(s, d, from, m); /* A stream would have `traces`. */
+            s->take(s, d, from, m); /* The test for `traces` excludes streams. */
     }
     return true;
 }
 
-/* A server that hosts no stream keeps its sessions beyond the link, and its publishers wait for that store.
- */
+/* A server that hosts no stream needs no warning: it keeps its sessions beyond the link, and its publishers
+ * wait for that store. */
 void leaf_mqtt_warn_of_loss(struct leaf *f)
 {
     size_t at = 0;

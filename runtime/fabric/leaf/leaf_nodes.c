@@ -14,7 +14,7 @@ static void on_trouble(int err, int sleep_ms, void *ctx)
                     "Temporary Leafnode Accept Error: %s", strerror(-err));
 }
 
-/* ---- how they come in ---- */
+/* ---- the settings of inbound connections ---- */
 
 struct leaf_inbound_state *leaf_inbound_state_use(struct leaf_nodes *n)
 {
@@ -71,7 +71,7 @@ static void renew_guest(struct link *l, struct touched *t)
         link_renew(l, t);
 }
 
-/* `t` says which loop's. */
+/* Applies the reloaded settings to the link if it runs on the loop that owns `t`. */
 static void renew_own(struct link *l, struct touched *t)
 {
     if (t == &l->conn.loop->touched)
@@ -105,7 +105,7 @@ void leaf_nodes_renamed(struct leaf_nodes *n, struct touched *t)
     each_leaf(n, leave_hub, t);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct leaf_nodes *leaf_nodes_new(const struct leaf_options *o, struct fabric *fabric)
 {
@@ -139,7 +139,7 @@ struct leaf_nodes *leaf_nodes_new(const struct leaf_options *o, struct fabric *f
     return n;
 }
 
-/* Where others find this listener: routes tell it on. */
+/* Builds this listener's URL and puts it into the INFO that routes advertise. */
 static void make_url(struct leaf_nodes *n)
 {
     const struct codec_info *info = &n->options.info;
@@ -169,7 +169,8 @@ static int listen_on(struct leaf_nodes *n)
 int leaf_nodes_start(struct leaf_nodes *n)
 {
     const struct leaf_options *o = &n->options;
-    fabric_accounts_changed(n->fabric); /* they come into accounts that it knows */
+    /* Leaf connections can register only in accounts that the fabric knows. */
+    fabric_accounts_changed(n->fabric);
     int rc = o->host == NULL ? 0 : listen_on(n);
     if (rc == 0)
         leaf_nodes_set(n, o->remotes, o->remote_count);

@@ -5,7 +5,9 @@
  * advertises all interest on its side to its spokes. A spoke advertises the interest of its own clients
  * and leaf nodes to its hub. See docs/spec/fabric.md, sections 1, 5 and 6.
  *
- * The threading rules are those of fabric.h, whose accounts the leaf nodes use. */
+ * The threading rules are those of fabric.h, whose accounts the leaf nodes use.
+ *
+ * Tests: scenarios_fabric, test_leaf_isolation, test_leaf_limits, test_leaf_queues, test_leaf_sizes */
 #ifndef FABRIC_LEAF_NODES_H
 #define FABRIC_LEAF_NODES_H
 
@@ -23,7 +25,7 @@ struct leaf_remote {
     struct fabric_url *urls;
     size_t url_count;
     slice account;          /* the local account */
-    slice seed;             /* of a user nkey that signs the nonce; empty: none */
+    slice seed;             /* The seed of a user nkey that signs the nonce, or empty. */
     slice creds;            /* alternatively, the path of a file with the user's JWT and seed */
     bool hub;               /* this side is the hub */
     bool isolate;           /* this side receives no interest of other leaf nodes */
@@ -79,12 +81,12 @@ struct leaf_options {
     size_t remote_count;
     const struct leaf_login *logins; /* if there are none, the server's users may connect */
     size_t login_count;
-    slice account;     /* for leaf nodes that need no credentials; empty: $G */
-    slice min_version; /* of leaf nodes; empty: any */
+    slice account;     /* The account for leaf nodes that need no credentials. Empty means $G. */
+    slice min_version; /* The lowest server version that a leaf node may have. Empty allows any. */
     bool isolate;      /* no leaf node receives the interest of another */
     bool advertised;   /* `info` holds an advertised host and port */
     bool no_advertise; /* INFO names no URL */
-    /* For a remote without a context whose hub requires TLS; may be NULL. */
+    /* The TLS context for a remote that has none of its own and whose hub requires TLS; may be NULL. */
     struct net_tls_context *tls_default;
     struct client_host *client_host; /* provides the fetching of accounts */
     int64_t reconnect;               /* ns between two attempts */
@@ -95,9 +97,10 @@ struct leaf_options {
      * there are any, the system account does not extend the peer's JetStream. */
     const slice *open_accounts;
     size_t open_account_count;
-    /* Also prevents extension: this server has no JetStream, and nothing indicates that its cluster has. */
+    /* Keeps the system account from extending the peer's JetStream. It is set if this server has no
+     * JetStream, and nothing indicates that its cluster has. */
     bool no_extension;
-    bool mqtt_edge; /* delivery/mqtt_edge.h */
+    bool mqtt_edge; /* This is an MQTT edge server (delivery/mqtt_edge.h). */
     /* [any loop] Called when the system account has connected to a hub. Returns whether this server
      * extends the hub's JetStream. If NULL, `same_domain` decides. */
     bool (*joins)(void *ctx, bool same_domain);

@@ -11,8 +11,8 @@
 #define LIMIT_KEY  "midge_max_payload"
 #define LIMIT_NOTE "MAX_PAYLOAD"
 
-/* Servers add headers to stored messages, such as Nats-Stream-Source. Between midge servers, so many bytes of
- * headers may exceed the server's limit. */
+/* Servers add headers to stored messages, such as Nats-Stream-Source. Between midge servers, this many bytes
+ * of headers may exceed the server's limit. */
 #define HEADER_ALLOWANCE 8192
 
 /* The system account carries Raft snapshots and entries, which no client has published and which cannot be
@@ -29,8 +29,8 @@ static bool has_system_account(const struct leaf *f)
     return f->principal.account != NULL && atomic_load(&f->principal.account->system);
 }
 
-/* Returns what this server takes on the connection. Only a midge peer can learn of a higher limit than
- * INFO's. */
+/* Returns the largest payload that this server accepts on the connection. Only a midge peer can learn of a
+ * higher limit than the one in INFO. */
 static int32_t own_limit(const struct leaf *f)
 {
     const int32_t limit = server_limit(f);
@@ -144,7 +144,7 @@ struct message *leaf_error_for_reply(const struct leaf *f, const struct message 
     const uint8_t *quote = memchr(rest.ptr, '"', rest.len);
     if (quote == NULL || is_within(f, m->hdr.len + m->data.len, m->hdr.len, leaf_peer_max_payload(f)))
         return NULL;
-    (void)leaf_peer_takes_size(f, m); /* It logs the drop. */
+    (void)leaf_peer_takes_size(f, m); /* This call only logs the drop. */
     snprintf(room->text, sizeof room->text,
              "%.*s\",\"error\":{\"code\":400,\"err_code\":10054,\"description\":\"the reply has %zu bytes, "
              "and the "

@@ -5,7 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* JetStream of either side is its own: the other one is asked by the name of its domain. */
+/* The subjects that stay within one JetStream domain. The other side's JetStream is addressed by its domain
+ * name. */
 static const struct {
     const char *subject;
     bool system; /* only between system accounts */
@@ -42,7 +43,8 @@ static void add_list(struct denied *d, const struct codec_json_strings *list)
         add(d, list->items[i]);
 }
 
-/* Does one JetStream span both sides? Who dials has the last word. */
+/* Returns whether one JetStream domain extends across the connection. On the dialling side, the `joins`
+ * callback makes the final decision. */
 static bool extends(const struct leaf *f, slice domain)
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
@@ -52,7 +54,8 @@ static bool extends(const struct leaf *f, slice domain)
     return f->link.dial == NULL || o->joins == NULL ? same : o->joins(o->joins_ctx, same);
 }
 
-/* Is the other side's JetStream that of this account, whatever it is called? */
+/* Returns whether the account uses the peer's JetStream regardless of domain names, because its default
+ * domain is empty. */
 static bool is_open(const struct leaf *f)
 {
     const struct leaf_options *o = &leaf_nodes_of(f)->options;
@@ -113,7 +116,8 @@ bool leaf_set_rules(struct leaf *f, const struct codec_info *info, const struct 
         add(&gets, slice_str(own[i].subject));
     }
     slice ours = leaf_nodes_of(f)->options.info.domain;
-    if (ours.len > 0 && !slice_eq(ours, domain) && !is_open(f)) { /* it has come from there */
+    /* Requests to this domain's API must not be sent to a peer in another domain. */
+    if (ours.len > 0 && !slice_eq(ours, domain) && !is_open(f)) {
         snprintf(own_api, sizeof own_api, "$JS.%.*s.API.>", LOG_SLICE(ours));
         add(&gets, slice_str(own_api));
     }

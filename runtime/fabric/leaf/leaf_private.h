@@ -42,15 +42,19 @@
 #define LEAF_DUPLICATE "Duplicate Remote LeafNode Connection"
 
 struct leaf {
-    struct link link;                /* first; its owner is the leaf_nodes */
-    struct principal_user rate_user; /* the configured user that it logged in as; owns the name */
-    struct rate_view rate;           /* a copy for monitoring, under the outbox lock */
-    struct principal principal;      /* its permissions apply through `rules`, except allow_responses */
-    struct account_link *at;         /* the account's; NULL: not registered */
-    struct leaf *next;               /* the next leaf of the account, under leaf_account.lock */
-    struct leaf **previous;          /* the pointer to this one in that list */
-    struct leaf *next_not_isolated;  /* likewise, in leaf_account.not_isolated */
-    struct table_link by_name;       /* in leaf_account.accepted, if it is replaced when it reconnects */
+    struct link link; /* first; its owner is the leaf_nodes */
+    /* The configured user that the peer logged in as. The connection owns the name. */
+    struct principal_user rate_user;
+    struct rate_view rate; /* a copy for monitoring, under the outbox lock */
+    /* The peer's identity. Its permissions apply through `rules`, except allow_responses. */
+    struct principal principal;
+    /* The fabric's state for the account, or NULL while the connection is not registered. */
+    struct account_link *at;
+    struct leaf *next;              /* the next leaf of the account, under leaf_account.lock */
+    struct leaf **previous;         /* the pointer to this one in that list */
+    struct leaf *next_not_isolated; /* The next leaf in leaf_account.not_isolated, under the same lock. */
+    /* The link in leaf_account.accepted, used if a reconnect of the peer replaces this connection. */
+    struct table_link by_name;
     struct origin_client who; /* describes the connection as the requestor, whatever its messages claim */
     struct adverts adverts;   /* under leaf_account.lock */
     struct sid_map subs;      /* the other side's interest; keys are "subject queue" */
@@ -58,15 +62,17 @@ struct leaf {
     struct net_timer replay_timer;
     struct net_timer hub_timer; /* timeout for the peer's next step in the handshake */
     struct sublist_scan replay; /* how far the account's interest has been advertised */
-    uint64_t catalog_cursor;    /* the same, if `from_catalog` */
-    bool from_catalog;          /* that walk reads leaf_account.catalog instead of the sublist */
+    uint64_t catalog_cursor;    /* How far the catalog has been advertised, if `from_catalog` is set. */
+    /* The initial advertisement reads leaf_account.catalog instead of the sublist. */
+    bool from_catalog;
     struct leaf_check *check;   /* the authentication in progress, or NULL */
-    struct leaf_check *known;   /* the successful one, kept for reauthentication; or NULL */
-    struct cert_identity *cert; /* of a certificate that names the user */
+    struct leaf_check *known;   /* The successful authentication, kept for reauthentication, or NULL. */
+    struct cert_identity *cert; /* The identity from a TLS certificate that names the user. */
     /* Set before registration, replaced after a hub's later INFO, and read under an epoch. */
     _Atomic(struct leaf_rules *) rules;
-    bool narrowed; /* its user has lost rights since the handshake, which the peer does not know */
-    /* What the peer may send and get beyond the rules; under the outbox lock. */
+    bool narrowed; /* The user has lost permissions since the handshake, and the peer does not know that. */
+    /* The reply subjects that the peer may publish to and receive beyond the rules. The outbox lock protects
+     * them. */
     struct leaf_grants may_send, may_get;
     bool greeted;       /* INFO has been sent to an accepted peer */
     bool secured;       /* the TLS handshake has completed */
@@ -76,25 +82,31 @@ struct leaf {
     bool info_on_connect;             /* the hub replies to CONNECT with an INFO */
     _Atomic int32_t peer_max_payload; /* -1: no limit; 0: unknown, and taken to be this server's */
     int32_t told_max_payload;         /* this server's limit as the peer knows it */
-    uint32_t highest_max_payload;     /* of this server since the link began; UINT32_MAX: no limit */
-    atomic_bool serves_mqtt;          /* a server beyond it keeps its MQTT sessions in this domain */
-    bool peer_is_midge;               /* its INFO says so in `go` */
-    bool headers;                     /* the peer supports headers */
-    bool isolated;                    /* it receives no interest of other leaf nodes */
-    atomic_bool hides_api;            /* neither this server nor the account has JetStream */
+    /* This server's highest max_payload since the link began. UINT32_MAX means no limit. */
+    uint32_t highest_max_payload;
+    /* A server on the peer's side keeps its MQTT sessions in this domain. */
+    atomic_bool serves_mqtt;
+    bool peer_is_midge;    /* The `go` field of the peer's INFO identifies it as midge. */
+    bool headers;          /* the peer supports headers */
+    bool isolated;         /* The peer receives no interest of other leaf nodes. */
+    atomic_bool hides_api; /* neither this server nor the account has JetStream */
     bool warned_of_dead_letters, has_checked_imports;
     uint8_t nonce[15];
     uint8_t ws_key[24];        /* the Sec-WebSocket-Key sent to the hub */
     struct http_head http;     /* the response of a proxy, or of a hub to the upgrade */
     const char *upgrade_error; /* why the upgrade failed */
-    char cluster[ROUTE_NAME];  /* of the peer; peer.cluster points here */
+    char cluster[ROUTE_NAME];  /* The peer's cluster name. peer.cluster points here. */
     char name[256], remote_account[ROUTE_NAME];
-    char user[256], version[32]; /* of an accepted spoke */
-    int64_t reassured_at;        /* when a held connection was last sent a PONG */
-    char choice_group[32];       /* see leaf_choice.c; empty: this server is no spoke in a cluster */
-    char via[32];       /* the mark of its messages on gateways (frame.h); empty: it is in no cluster */
-    char *jwt, *issuer; /* of its user, for monitoring; set before it is registered. NULL: none to show */
-    char *tags;         /* likewise, as a JSON array */
+    char user[256], version[32]; /* The user name and server version of an accepted spoke. */
+    /* The time of the last PONG that was sent while the rate limit paused reading. */
+    int64_t reassured_at;
+    char choice_group[32]; /* see leaf_choice.c; empty: this server is no spoke in a cluster */
+    /* The tag that this connection's messages carry on gateways (frame.h). Empty if the peer is in no
+     * cluster. */
+    char via[32];
+    /* The user's JWT and its issuer for monitoring, or NULL. They are set before registration. */
+    char *jwt, *issuer;
+    char *tags;                 /* The user's tags for monitoring, as a JSON array, or NULL. */
     char proxy[PROXY_KEY_TEXT]; /* the proxy through which it connected; empty: none */
     uint64_t interests;         /* in the table of its account, under that lock */
 };
@@ -102,7 +114,8 @@ struct leaf {
 /* A subscription that belongs to another server or to an import, not to a local client. Those with
  * the same hash of subject and queue form a list, of which only the head is in the table by that hash. */
 struct remote_sub {
-    struct table_link link; /* first; of a head in server_subs or leaf_subs, of the others in later_subs */
+    /* The first member. A list head is linked in server_subs or leaf_subs, any other entry in later_subs. */
+    struct table_link link;
     struct remote_sub *next, *previous;
     const struct sub *sub;
     unsigned kind; /* enum remote_sub_kind of leaf_interest.c */
@@ -111,9 +124,9 @@ struct remote_sub {
 struct leaf_alias;
 
 /* The interest that an isolated connection may receive: that of clients, imports and other servers' clients.
- * It spares a new one the walk over the subscriptions of all other leaf nodes. It is kept only while the
- * account has isolated connections: the first one's walk over the sublist fills it, and the hooks update it.
- */
+ * It spares a new isolated connection the walk over the subscriptions of all other leaf nodes. It is kept
+ * only while the account has isolated connections: the first one's walk over the sublist fills it, and the
+ * hooks update it. */
 struct leaf_catalog {
     struct adverts subjects; /* by subject and queue; the value is 1 + the local interest */
     size_t users;            /* isolated connections */
@@ -125,12 +138,14 @@ struct leaf_catalog {
 struct leaf_account {
     pthread_mutex_t lock;      /* taken under the lock of the account's sublist */
     struct leaf *leafs;        /* newest first */
-    struct leaf *not_isolated; /* those of them that receive the interest of other leaf nodes */
-    struct table accepted;     /* those of them that a reconnect replaces, by name and cluster */
+    struct leaf *not_isolated; /* The connections that receive the interest of other leaf nodes. */
+    struct table accepted;     /* The connections that a reconnect replaces, keyed by name and cluster. */
     /* The remote_subs by subject and queue. Both tables have the same seed. */
-    struct table server_subs; /* of imports and of other servers' clients */
-    struct table leaf_subs;   /* of leaf nodes and hubs, which isolated connections do not receive */
-    struct table later_subs;  /* those that are not the head of their list, by the address of `sub` */
+    struct table server_subs; /* The subscriptions of imports and of other servers' clients. */
+    /* The subscriptions of leaf nodes and hubs, which isolated connections do not receive. */
+    struct table leaf_subs;
+    /* The remote_subs that are not the head of their list, keyed by the address of `sub`. */
+    struct table later_subs;
     struct leaf_catalog catalog;
     atomic_bool warned_of_imports;
     char loop_subject[32]; /* a unique "$LDS." subject; interest in it from a peer reveals a loop */
@@ -176,9 +191,9 @@ struct leaf_nodes {
     char url[300];  /* the advertised URL; empty: none */
     slice url_item; /* `url` as a slice */
     struct dial_kind dialling;
-    struct leaf_dial *dials;          /* first loop */
+    struct leaf_dial *dials;          /* Only the first loop uses this list. */
     struct websocket_loop *websocket; /* for remotes dialled over WebSocket; first loop */
-    bool stopped;                     /* first loop */
+    bool stopped;                     /* Only the first loop uses this flag. */
     bool took_remotes;                /* the TLS contexts of options.remotes have been handed on */
     pthread_mutex_t alias_lock;
     struct leaf_alias *aliases; /* under the lock */
@@ -186,7 +201,8 @@ struct leaf_nodes {
     struct {
         _Atomic uint64_t count, size;
         _Atomic int32_t limit;
-    } dropped; /* see leaf_note_dropped_replication; the size and the limit are those of the last */
+    } dropped; /* The replication messages that were too large for a peer: their count, and the size and limit
+                  of the latest. */
 };
 
 /* ---- leaf.c ---- */
@@ -261,7 +277,8 @@ bool leaf_admits(struct link *l, const struct codec_fabric_msg *m);
 bool leaf_held_since(const struct link *l, int64_t since);
 /* Returns whether the peer may add a subscription, and sends it an error if not. */
 bool leaf_has_room_for_sub(struct leaf *f);
-/* The accounts have changed and the connection stays: applies its account's limits and imports. */
+/* Applies the account's limits and imports to a connection that stays open after the accounts have
+ * changed. */
 void leaf_follow_account(struct leaf *f);
 
 /* ---- leaf_remotes.c ---- */
@@ -316,7 +333,7 @@ bool leaf_set_rules(struct leaf *f, const struct codec_info *info, const struct 
 
 /* ---- leaf_guard.c ---- */
 
-/* [any, online] */
+/* [any, online] Returns the hardening settings that apply to the connection. */
 const struct hardening *leaf_hardening(const struct leaf *f);
 /* Returns whether the peer may publish the message. A violation may close the connection. */
 bool leaf_may_send(struct leaf *f, const struct message *m);
@@ -325,20 +342,21 @@ bool leaf_may_get(struct leaf *f, slice subject, slice queue, slice topic, int64
 /* [any, online] Counts a message of the account that the peer may not get, and logs the first one. */
 void leaf_withhold(struct leaf *f, const struct delivery *d, struct account *a, slice subject, slice queue,
                    slice topic);
-/* Returns whether the subject is one of those that keep two JetStream domains apart, and so no matter of
- * permissions. */
+/* Returns whether the subject is blocked to separate two JetStream domains, rather than by permissions. */
 bool leaf_is_domain_subject(const struct leaf *f, slice subject);
 /* [any, online] Returns whether the message belongs to MQTT sessions in which the peer has no part. */
 bool leaf_withholds_mqtt_state(const struct leaf *f, slice subject, slice topic);
 /* leaf_mqtt.c: [any, online] Returns whether an edge server keeps this interest from its hub. */
 bool leaf_mqtt_hides(const struct leaf *f, slice subject);
-/* Ends that if the peer's message shows that a server there uses this domain's MQTT streams. */
+/* Stops hiding MQTT interest if the peer's message shows that a server on its side uses this domain's MQTT
+ * streams. */
 void leaf_mqtt_note(struct leaf *f, const struct message *m);
 /* [any, online] Returns whether the message is one of MQTT's that must not travel further. */
 bool leaf_mqtt_stops(const struct leaf *f, const struct origin *from, const struct message *m);
-/* [any] Returns the message as the permissions are to judge it: `m`, or a copy in `room`. */
+/* [any] Returns the message in the form that the permissions check: `m`, or a modified clone in `room`. */
 const struct message *leaf_mqtt_unwrap(const struct message *m, struct message *room);
-/* Gives a message below MQTT_SYNC to this server's MQTT alone. Returns false for any other message. */
+/* Delivers a message with the subject prefix MQTT_SYNC only to this server's MQTT service. Returns false for
+ * any other message. */
 bool leaf_mqtt_take(struct leaf *f, struct delivery *d, struct origin *from, struct message *m);
 /* Warns if sessions beyond the closing connection will miss stored messages. Call it before its interest is
  * dropped. */
@@ -383,7 +401,7 @@ void leaf_check_imports(struct leaf *f);
 
 /* The link_kind callback that authorizes, maps and publishes a message from the peer. */
 void leaf_on_message(struct link *l, const struct codec_fabric_msg *m, slice payload, struct body *body);
-/* The link_kind callbacks for runs. */
+/* The link_kind callbacks for runs, which are consecutive messages that are delivered as a batch. */
 struct account *leaf_account_of_run(struct link *l, slice account, struct origin *from);
 bool leaf_admits_to_run(struct link *l, const struct codec_fabric_msg *m, bool known_subject);
 
@@ -466,20 +484,21 @@ void leaf_take_max_payload(struct leaf *f, slice json);
 void leaf_on_payload_note(struct link *l, slice verb, slice words);
 /* Returns the peer's limit in bytes, or -1 if it has none. */
 int32_t leaf_peer_max_payload(const struct leaf *f);
-/* Return whether a message may be sent, or whether a received one may be published. They log a refusal. */
+/* Returns whether the message is within the peer's max_payload, and logs the drop if not. */
 bool leaf_peer_takes_size(const struct leaf *f, const struct message *m);
-/* [any] If the message is a reply of the JetStream API that the peer cannot take, returns an error reply for
- * the same subject, which lies in `room`. Otherwise returns NULL. */
 struct leaf_error {
     struct message message;
     struct message_sizes sizes;
     char text[288];
 };
+/* [any] If the message is a reply of the JetStream API that the peer cannot take, returns an error reply for
+ * the same subject, which lies in `room`. Otherwise returns NULL. */
 struct message *leaf_error_for_reply(const struct leaf *f, const struct message *m, struct leaf_error *room);
 /* [any] Records for leaf_find_problems that a message of Raft or of a catch-up was too large for the peer. */
 void leaf_note_dropped_replication(const struct leaf *f, size_t size, int32_t limit);
 bool leaf_takes_size(const struct leaf *f, size_t size, size_t hdr_size);
-/* Returns whether leaf_takes_size would pass the message. */
+/* Returns whether a received message is within the size limits. leaf_takes_size does the same check and logs
+ * a refusal. */
 bool leaf_size_fits(const struct leaf *f, size_t size, size_t hdr_size);
 
 #endif

@@ -12,7 +12,7 @@ void leaf_note_dropped_replication(const struct leaf *f, size_t size, int32_t li
     atomic_fetch_add(&n->dropped.count, 1);
 }
 
-/* A connection counts from the end of its handshake. Dialled connections belong to the first loop. */
+/* A remote counts as connected once its handshake has ended. Dialled connections belong to the first loop. */
 void leaf_find_problems(const struct fabric *f, const struct finding_sink *sink)
 {
     const struct leaf_nodes *n = f == NULL ? NULL : f->leafs;

@@ -1,4 +1,4 @@
-/* Which hubs are dialled, and what a reload changes in that. [first loop] */
+/* The set of hubs that this server dials, and its update on a reload. [first loop] */
 #include "fabric/leaf/leaf_private.h"
 
 #include "base/arena.h"
@@ -8,9 +8,10 @@
 
 #include <stdlib.h>
 
-#define HUB_TIMEOUT (60 * NS_PER_SECOND) /* each step has a shorter one */
+/* The limit for the whole handshake. Each step has a shorter timeout. */
+#define HUB_TIMEOUT (60 * NS_PER_SECOND)
 
-/* ---- a copy: the configuration may go ---- */
+/* ---- cloning a remote, which outlives the configuration ---- */
 
 static struct codec_json_strings copy_strings(struct arena *a, const struct codec_json_strings *from)
 {
@@ -75,7 +76,8 @@ static void free_dead(struct epoch_node *n)
 
 /* ---- dialling ---- */
 
-/* A hub that is called by its address shows the first name that the remote has. */
+/* Returns the remote's first host that is not an IP address, or an empty slice. It is the TLS name for a hub
+ * that is dialled by address. */
 static slice first_name(const struct leaf_remote *remote)
 {
     for (size_t i = 0; i < remote->url_count; i++) {
@@ -85,7 +87,7 @@ static slice first_name(const struct leaf_remote *remote)
     return SLICE_EMPTY;
 }
 
-/* Everybody begins with another one, so that all hubs of a cluster get their share. */
+/* Randomizes the order of the URLs, so that leaf nodes spread over all hubs of a cluster. */
 static void shuffle(struct leaf_nodes *n, struct fabric_url *urls, size_t count)
 {
     for (size_t i = count; i > 1; i--) {
@@ -105,7 +107,7 @@ static void set_terms(struct leaf_nodes *n, struct leaf_dial *d)
     d->params.tls_name = first_name(&d->remote);
 }
 
-/* Does the JWT in the remote's credentials file limit what its user may do? A file that cannot be read is
+/* Returns whether the JWT in the remote's credentials file restricts its user. A file that cannot be read is
  * reported when the hub is dialled. */
 static bool has_restricted_user(struct leaf_dial *d)
 {
@@ -179,7 +181,7 @@ static void drop_hub(struct leaf_dial *d)
         link_close(&d->leaf->link, "Client Closed");
 }
 
-/* Those that are given up and have no connection. */
+/* Unlinks and retires the dials that are stopped and no longer busy. */
 static void prune(struct leaf_nodes *n)
 {
     struct leaf_dial **at = &n->dials;
@@ -194,7 +196,7 @@ static void prune(struct leaf_nodes *n)
     }
 }
 
-/* ---- the set ---- */
+/* ---- updating the set of remotes ---- */
 
 static bool same_url(const struct fabric_url *a, const struct fabric_url *b)
 {
@@ -235,8 +237,8 @@ static void replace_tls(struct net_tls_context **old, struct net_tls_context *ne
     *old = new;
 }
 
-/* What a reload may change in a remote: its pins and compression at once, its other TLS settings from the
- * next attempt on. */
+/* Applies a reload to a remote. Certificate pins and compression take effect at once, the other TLS settings
+ * from the next attempt on. */
 static void renew(struct leaf_dial *d, const struct leaf_remote *r)
 {
     replace_tls(&d->remote.tls, r->tls);

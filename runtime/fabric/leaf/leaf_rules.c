@@ -9,7 +9,7 @@
 #include <midge/subject.h>
 #include <stdlib.h>
 
-/* What the JSON of a user's permissions has for the other side to know. */
+/* The part of a user's permissions that the hub advertises to the peer, parsed from their JSON. */
 struct rights {
     struct codec_permission publish, subscribe;
     bool has_publish, has_subscribe;
@@ -27,16 +27,19 @@ static const struct codec_json_table rights_table =
 struct leaf_rules {
     struct epoch_node dead; /* first */
     struct arena *arena;
-    struct permissions *user;  /* guarded */
-    struct permissions *quiet; /* observed: `publish` is what the peer sends, `subscribe` what it gets */
-    struct permissions
-        *asks;            /* `subscribe` is what our hub lets us subscribe to; NULL: we have no such list */
-    struct rights rights; /* of the user */
-    struct codec_permission sends; /* what is observed, as lists */
+    struct permissions *user; /* The peer's user permissions, whose violation closes the connection. */
+    /* The rules that filter silently. `publish` is what the peer may send, `subscribe` what it may
+     * receive. */
+    struct permissions *quiet;
+    /* In `subscribe`, the subjects that our hub lets this server subscribe to. NULL if there is no such
+     * list. */
+    struct permissions *asks;
+    struct rights rights;          /* The lists of `user`. */
+    struct codec_permission sends; /* The silent filter on what the peer sends, as lists. */
     bool same_domain, hub_knows_queues;
 };
 
-/* ---- making them ---- */
+/* ---- construction ---- */
 
 static bool read_rights(struct leaf_rules *r, slice json)
 {
@@ -47,7 +50,7 @@ static bool read_rights(struct leaf_rules *r, slice json)
     return strings.ptr != NULL && codec_json_read(&rights_table, &r->rights, json, &options, &error);
 }
 
-/* One list of both, copied. */
+/* Returns the concatenation of the two lists, copied into the arena. */
 static struct codec_json_strings join(struct arena *a, struct codec_json_strings one, const slice *two,
                                       size_t count)
 {
@@ -144,17 +147,17 @@ void leaf_rules_retire(struct leaf_rules *rules, struct epoch_reader *r)
         epoch_retire(r, &rules->dead, free_dead);
 }
 
-/* ---- asking them ---- */
+/* ---- queries ---- */
 
-/* Servers exchange this interest whatever the lists say. It opens nothing, as each message is checked. */
+/* Servers exchange this interest regardless of permissions. That is safe because each message is checked. */
 static bool is_server_interest(slice subject)
 {
     return slice_starts(subject, SLICE_LIT("$LDS.")) || slice_starts(subject, SLICE_LIT("_GR_.")) ||
            slice_starts(subject, SLICE_LIT("$GR.")) || slice_starts(subject, SLICE_LIT("_R_."));
 }
 
-/* What MQTT sessions live on: nobody writes that into his lists of allowed subjects (docs/spec/mqtt.md, 14).
- */
+/* MQTT sessions depend on these subjects, but operators do not put them into allow lists (docs/spec/mqtt.md,
+ * 14). */
 static bool is_mqtt(slice subject)
 {
     return slice_starts(subject, SLICE_LIT("$MQTT."));
@@ -203,7 +206,8 @@ static bool may_get_topic(const struct permissions *p, slice subject, slice topi
 
 enum leaf_verdict leaf_rules_from_peer(const struct leaf_rules *r, slice subject, slice topic)
 {
-    bool delivery = slice_starts(subject, SLICE_LIT(LEAF_MQTT_DELIVERY)); /* our hub has judged its topic */
+    /* Our hub has already authorized the topic of a delivery. */
+    bool delivery = slice_starts(subject, SLICE_LIT(LEAF_MQTT_DELIVERY));
     if (!may_send(r->quiet, subject) || (!delivery && !may_send_topic(r->quiet, subject, topic)))
         return LEAF_IGNORE;
     if (!may_send(r->user, subject))
@@ -214,7 +218,7 @@ enum leaf_verdict leaf_rules_from_peer(const struct leaf_rules *r, slice subject
 enum leaf_verdict leaf_rules_may_subscribe(const struct leaf_rules *r, slice subject, slice queue)
 {
     if (is_server_interest(subject) || codec_subject_has_wildcard(subject))
-        return LEAF_ALLOW; /* what it may not have is held back message by message */
+        return LEAF_ALLOW; /* Messages that the peer may not receive are filtered one by one. */
     /* Servers that know nothing of queue permissions advertise such interest in good faith. */
     if (!may_get(r->user, subject, queue))
         return queue.len > 0 && may_get(r->user, subject, SLICE_EMPTY) ? LEAF_IGNORE : LEAF_VIOLATION;

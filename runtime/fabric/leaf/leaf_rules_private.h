@@ -63,8 +63,9 @@ bool leaf_rules_to_peer(const struct leaf_rules *r, slice subject, slice queue, 
 /* Returns whether a request or delivery of this side can let the peer send on this subject: no entry denies
  * it. */
 bool leaf_rules_may_grant_send(const struct leaf_rules *r, slice subject);
-/* Returns whether a request of the peer can let it get this subject. The peer chooses the reply subject, so
- * the request lifts only an allow list that the peer has set itself, as this server's hub. */
+/* Returns whether the peer may receive replies on this subject after it has sent a request. The peer chooses
+ * the reply subject, so the request overrides only an allow list that the peer has set itself, as this
+ * server's hub. */
 bool leaf_rules_may_grant_get(const struct leaf_rules *r, slice subject);
 /* MQTT's consumers deliver on subjects with this prefix. */
 #define LEAF_MQTT_DELIVERY "$MQTT.sub."

@@ -1,5 +1,5 @@
-/* What comes before the first INFO: TLS that may begin first; towards a hub the tunnel of an HTTP proxy, and
- * the upgrade to WebSocket. docs/spec/fabric.md 5.8 to 5.10. */
+/* The steps before the first INFO: a TLS-first handshake and, towards a hub, the HTTP proxy tunnel and the
+ * WebSocket upgrade. See docs/spec/fabric.md 5.8 to 5.10. */
 #include "fabric/leaf/leaf_private.h"
 
 #include "websocket/handshake.h"
@@ -15,7 +15,7 @@
     "Sec-Websocket-Extensions: permessage-deflate; server_no_context_takeover; " \
     "client_no_context_takeover\r\n"
 
-/* ---- who comes in ---- */
+/* ---- accepted connections ---- */
 
 static void on_tls_timeout(void *ctx)
 {
@@ -38,7 +38,7 @@ static void accept_tls(struct leaf *f, slice first)
     link_secure(&f->link, inbound->tls, first);
 }
 
-/* It has said something before it heard anything: that is TLS. */
+/* A peer that sends bytes before it has received INFO is starting a TLS handshake. */
 static size_t on_early(struct link *l, slice in)
 {
     l->raw = NULL;
@@ -126,7 +126,7 @@ static bool has_line(struct http_fields head, const char *name, slice value, boo
     return false;
 }
 
-/* What stands before the separator; `rest` goes on behind it. */
+/* Returns the trimmed text before the separator, and advances `rest` past the separator. */
 static slice cut(slice *rest, uint8_t separator)
 {
     const uint8_t *end = rest->len == 0 ? NULL : memchr(rest->ptr, separator, rest->len);
@@ -154,7 +154,7 @@ static bool is_upgrade(const struct leaf *f, struct http_fields head)
 
 enum deflate { DEFLATE_NONE, DEFLATE_FINE, DEFLATE_KEEPS_CONTEXT };
 
-/* Does the hub compress frames, and each by itself? */
+/* Returns whether the hub compresses frames, and whether it keeps the compression context between them. */
 static enum deflate deflate_of(struct http_fields head)
 {
     slice value;
@@ -192,7 +192,7 @@ static bool begin_frames(struct leaf *f, struct http_fields head, slice rest)
         return false;
     net_conn_layer(&l->conn, layer);
     if (params.compress)
-        l->offered_compression = COMPRESSION_OFF; /* once is enough */
+        l->offered_compression = COMPRESSION_OFF; /* WebSocket already compresses the frames. */
     bool ok = websocket_feed(layer, rest);
     net_conn_look_again(&l->conn);
     return ok;
@@ -270,7 +270,7 @@ void leaf_tunnel(struct leaf *f)
     if (r->proxy_tls != NULL && l->conn.tls == NULL) {
         char name[256];
         snprintf(name, sizeof name, "%.*s", LOG_SLICE(r->proxy.host));
-        l->to_proxy = true; /* leaf_secured comes back */
+        l->to_proxy = true; /* leaf_secured calls this function again after the handshake. */
         leaf_limit_handshake(f, r->proxy_tls_timeout);
         net_conn_tls_dial(&l->conn, r->proxy_tls, SLICE_EMPTY, name);
         return;

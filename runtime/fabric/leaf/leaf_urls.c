@@ -1,5 +1,5 @@
-/* Where else leaf nodes may go: a hub tells them of all servers of its cluster, and a remote remembers it.
- * docs/spec/fabric.md 5.9 and 5.13. */
+/* URL discovery: a hub advertises the URLs of all servers of its cluster to its leaf nodes, and a remote
+ * stores them. See docs/spec/fabric.md 5.9 and 5.13. */
 #include "fabric/leaf/leaf_private.h"
 #include "codec/bytes.h"
 
@@ -12,7 +12,8 @@ struct counted {
     size_t items, bytes;
 };
 
-/* Under the lock: these URLs change. */
+/* Counts the WebSocket URLs of the route peers and their bytes. The caller holds the fabric's lock, because
+ * these URLs can change. */
 static struct counted count_ws(const struct route_set *set)
 {
     struct counted n = {0};
@@ -33,7 +34,7 @@ static void put_ws(const struct route_set *set, struct codec_json_strings *to, u
     }
 }
 
-/* Of this server and those that it has routes to. */
+/* The URLs are those of this server and of its route peers. */
 void *leaf_put_urls(const struct leaf_nodes *n, struct codec_info *info)
 {
     const struct route_set *set = atomic_load_explicit(&n->fabric->routes, memory_order_acquire);
@@ -99,7 +100,8 @@ static bool is_configured(const struct leaf_remote *r, slice host, uint16_t port
     return i < r->url_count;
 }
 
-/* Whoever is heard of is asked in as the first user of the configuration. */
+/* Returns the template for a discovered URL. It has the scheme and credentials of the first configured URL
+ * with a user, or else of the last URL. */
 static struct fabric_url like_configured(const struct leaf_remote *r)
 {
     size_t i = 0;
@@ -123,7 +125,7 @@ void leaf_store_urls(struct leaf_dial *d, const struct codec_info *info)
         bytes += adverts->items[i].len;
     struct fabric_url *urls = malloc((adverts->count + configured) * sizeof *urls + bytes);
     if (urls == NULL)
-        return; /* it goes on with those that it knows */
+        return; /* The dial continues with the URLs that it already has. */
     uint8_t *text = (uint8_t *)(urls + adverts->count + configured);
     size_t count = 0;
     for (size_t i = 0; i < adverts->count; i++) {

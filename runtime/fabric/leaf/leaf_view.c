@@ -1,4 +1,4 @@
-/* Leaf nodes as others are told of them: events, and views for monitoring. */
+/* Describes leaf connections for system events and for monitoring. */
 #include "base/container_of.h"
 #include "fabric/leaf/leaf_private.h"
 #include "fabric/view.h"
@@ -24,7 +24,7 @@ static void tell(const struct leaf *f, struct client_info *out)
                                 .user = slice_str(f->user),
                                 .rtt = atomic_load_explicit(&l->rtt, memory_order_relaxed),
                                 .kind = SLICE_LIT("Leafnode")};
-    if (l->dial == NULL) { /* a hub says no more of itself than its address */
+    if (l->dial == NULL) { /* Name and version are reported only for accepted connections. */
         out->name = slice_str(f->name);
         out->version = slice_str(f->version);
     }
@@ -49,7 +49,8 @@ void leaf_introduce(struct leaf *f)
     f->who = (struct origin_client){.cid = f->link.peer.number, .tell = tell_requests};
 }
 
-/* A NULL `account` is that of the connection, or else the global one. */
+/* Publishes a system event about the connection. If `account` is NULL, it uses the connection's account, or
+ * else the global account. */
 static void report(struct leaf *f, enum client_event_kind news, struct account *account, const char *reason)
 {
     struct client_host *h = leaf_nodes_of(f)->options.client_host;
@@ -84,7 +85,7 @@ void leaf_report_refusal(struct leaf *f, struct account *service, const char *re
     report(f, CLIENT_REFUSED, service, reason);
 }
 
-/* ---- those that are gone ---- */
+/* ---- closed connections ---- */
 
 void leaf_remember(struct leaf *f)
 {
@@ -98,7 +99,7 @@ void leaf_remember(struct leaf *f)
                   strlen(f->proxy);
     struct client_view *v = calloc(1, sizeof *v + room + account.len);
     if (v == NULL)
-        return; /* then it is not shown */
+        return; /* On allocation failure, monitoring omits the closed connection. */
     int64_t last = atomic_load_explicit(&l->last, memory_order_relaxed);
     uint8_t *text = v->strings;
     atomic_init(&v->refs, 1);
@@ -184,7 +185,8 @@ static struct leaf_view *whose(struct views *v, size_t first, const struct sub *
     return NULL;
 }
 
-/* The account's lock is held: what its leaf nodes want stands in one table. */
+/* Adds the subjects of the account's leaf subscriptions to the views from index `first` on. The caller holds
+ * the account's lock. */
 static void add_subjects(const struct leaf_account *a, struct views *v, size_t first)
 {
     for (struct table_link *at = table_after(&a->leaf_subs, NULL); at != NULL;

@@ -103,7 +103,9 @@ static bool visit(void *walk, struct table_link *link)
 bool adverts_walk(struct adverts *t, uint64_t *cursor, size_t count,
                   void (*fn)(void *ctx, const struct adverts_key *key, uint64_t value), void *ctx)
 {
-    size_t budget = 10 * count; /* A sweep also pays for buckets, of which a key has up to eight. */
+    /* A sweep also charges empty buckets to the budget, and the table has up to eight buckets for each
+     * key. */
+    size_t budget = 10 * count;
     return !table_sweep_some(&t->table, cursor, &budget, visit, &(struct walk){fn, ctx});
 }
 

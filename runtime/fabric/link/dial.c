@@ -42,13 +42,14 @@ static void try_later(struct dial *d)
         d->over = true;
         return;
     }
-    /* Two servers that call each other at once may both give way: not again at the same time. */
+    /* Two servers that dial each other at once may both drop their connection. The jitter keeps them from
+     * retrying at the same time. */
     int64_t spread = d->attempts > 0 ? d->kind->spread : d->kind->spread == 0 ? JITTER : 0;
     env_random(d->kind->env, &random, sizeof random);
     net_arm(l, &d->timer, l->now + d->wait + d->hold + (spread > 0 ? random % spread : 0), attempt, d);
     d->hold = 0;
     if (!d->kind->backoff)
-        d->wait = d->kind->wait; /* a reload may have ended it */
+        d->wait = d->kind->wait; /* A reload may have turned the backoff off. */
     else
         d->wait = 2 * d->wait < WAIT_MAX ? 2 * d->wait : WAIT_MAX;
 }
@@ -59,13 +60,13 @@ bool dial_reports(const struct dial *d)
     return d->attempts == 1 || d->attempts % every == 0;
 }
 
-/* What is connected to. */
+/* Returns the URL that the socket connects to: the proxy if there is one, otherwise the peer. */
 static const struct fabric_url *target_of(const struct dial *d)
 {
     return d->through != NULL ? d->through : dial_url(d);
 }
 
-/* As the Go server puts it. */
+/* Formats the cause of a failed attempt in the wording of the Go server. */
 static void explain(const struct dial *d, int err, char text[512])
 {
     const struct fabric_url *u = target_of(d);
@@ -96,7 +97,8 @@ static void tell_error(const struct dial *d, const char *why)
     char server[320] = "";
     if (k->names_server)
         snprintf(server, sizeof server, " \"%.*s:%u\"", LOG_SLICE(u->host), u->port);
-    /* By default every attempt to reconnect is reported. Without their numbers, the log counts equal ones. */
+    /* By default every reconnect attempt is logged. Later lines omit the attempt number, so that the log can
+     * fold the repeats into a count. */
     if (level == LOG_ERR && d->again && d->attempts > NUMBERED_ERRORS)
         log_limited(k->log, level, "%s%s: %s", k->error, server, why);
     else
@@ -163,7 +165,7 @@ static void on_late(void *ctx)
     failed(d, -ETIMEDOUT);
 }
 
-/* It is connected, or a read tells why not. */
+/* Called when a connect has completed or failed. After a failure, a read returns the error. */
 static void on_settled(void *ctx)
 {
     struct dial *d = ctx;
@@ -202,7 +204,7 @@ static int start_connecting(struct dial *d)
     return 0;
 }
 
-/* [job] */
+/* [job] Runs the kind's `prepare` callback and resolves the host name. */
 static void resolve(void *ctx)
 {
     struct dial *d = ctx;
@@ -213,7 +215,7 @@ static void resolve(void *ctx)
     d->found = env_resolve(d->kind->env, host, d->addrs, DIAL_ADDRESSES_MAX);
 }
 
-/* Connects to the next address of the name: 0, or -errno. */
+/* Starts a connect to the next resolved address. Returns 0 or -errno. */
 static int connect_next(struct dial *d)
 {
     d->addr_at = d->addr_at + 1 < d->found ? d->addr_at + 1 : 0;
@@ -258,7 +260,7 @@ static bool is_loopback(const struct env_addr *a)
 bool dial_skip_address(struct dial *d, bool own)
 {
     if (own && is_loopback(&d->addr) && slice_eq_str(dial_url(d)->host, "localhost"))
-        return false; /* its other address is this machine, too */
+        return false; /* The other address of localhost also leads to this machine. */
     if (own)
         d->own = d->addr;
     d->skip = d->addrs_left > 0;
@@ -268,7 +270,8 @@ bool dial_skip_address(struct dial *d, bool own)
 static void resolved(void *ctx)
 {
     struct dial *d = ctx;
-    if (d->over || first_loop(d)->stopping) { /* which ends with its last connection */
+    /* A stopping loop ends with its last connection, so it must not open a new one. */
+    if (d->over || first_loop(d)->stopping) {
         d->busy = false;
         return;
     }

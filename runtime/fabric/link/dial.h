@@ -42,7 +42,9 @@ struct dial_kind {
     const _Atomic uint32_t *reports;
     const char *trying; /* debug log prefix, such as "Trying to connect to route on"; NULL: no line */
     int64_t wait;       /* ns between two attempts */
-    int64_t spread;  /* most ns of jitter after a failure; 0: instead up to 100 ms after a lost connection */
+    /* The maximum jitter in ns after a failure. If it is 0, up to 100 ms of jitter follow a lost connection
+     * instead. */
+    int64_t spread;
     int64_t timeout; /* connect timeout in ns */
     bool backoff;    /* the wait doubles after each attempt, up to 30 s */
     bool rounds;     /* one attempt tries all URLs without waiting between them */

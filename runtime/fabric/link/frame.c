@@ -7,7 +7,8 @@
 
 /* ---- to a peer ---- */
 
-/* Names with blanks between them; the caller frees it. */
+/* Returns the marks and the queue group names, separated by spaces, or NULL on allocation failure. The caller
+ * frees the text. */
 static char *join(struct frame_marks marks, const slice *names, size_t count, size_t *len)
 {
     size_t need = marks.first.len + 1 + sizeof PEERS_UNREQUESTED;
@@ -35,7 +36,8 @@ static bool has_other_subject(const struct message *m)
 
 enum { ASCII_SUBSTITUTE = 0x1a };
 
-/* A delivery of a consumer keeps the subject that clients are to see behind its reply. */
+/* Returns the frame's reply subject. For a consumer's delivery it appends "@" and the subject that clients
+ * see. That text is allocated, and the caller frees `*made`. */
 static slice reply_for(const struct message *m, char **made)
 {
     slice reply = m->mapped_reply.len > 0 ? m->mapped_reply : m->reply;
@@ -81,7 +83,7 @@ void frame_texts_free(struct frame_texts *texts)
 
 /* ---- from a peer ---- */
 
-/* "<ack reply>@<subject>": the last server before a client takes them apart. */
+/* Splits a reply of the form "<ack reply>@<subject>" into the ack reply and the subject that clients see. */
 static void split_reply(struct message *m)
 {
     size_t dots = 0;

@@ -11,14 +11,15 @@ struct frame_texts {
 };
 
 /* The servers of one leaf cluster may have joined different clusters of a super-cluster. A message from one
- * of them reaches the others by its own routes, and would come again through the gateway, whose frames name
- * no origin. So such a frame begins its list of queue groups with a mark: FRAME_VIA and the start of the id
- * of the leaf server. Routes and leaf connections pass the mark on, and a leaf server that has a route to
- * that one serves no plain subscriptions again. Go servers take the mark for a group without members. */
+ * such server reaches the others over the leaf cluster's routes, and would arrive again through the gateway,
+ * whose frames name no origin. So such a frame begins its list of queue groups with a tag: FRAME_VIA and the
+ * start of the originating leaf server's id. Routes and leaf connections pass the tag on. A leaf server that
+ * has a route to the tagged server does not deliver the message to plain subscriptions again. Go servers
+ * treat the tag as a queue group without members. */
 #define FRAME_VIA "$_VIA_."
 enum { FRAME_VIA_ID = 16 }; /* characters */
 
-/* Returns the mark that a message came with; empty: none. */
+/* Returns the FRAME_VIA tag of a received message, or an empty slice. */
 static inline slice frame_via(const struct origin *from)
 {
     bool marked =

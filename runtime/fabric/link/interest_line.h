@@ -20,7 +20,7 @@ static inline void interest_line_write(struct link *l, struct touched *t, const 
     if (at != NULL)
         outbox_put(o, codec_fabric_encode(l->kind->dialect, e, at, room), t);
     else if (o->state == OUTBOX_NO_MEMORY)
-        outbox_touch(o, t); /* Its loop closes the link. */
+        outbox_touch(o, t); /* The link's own loop then closes the link. */
     outbox_unlock(o);
 }
 

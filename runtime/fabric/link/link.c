@@ -17,16 +17,18 @@
 #include <stdlib.h>
 
 #define LINGER NS_PER_SECOND
-#define DOUBT  (3 * NS_PER_SECOND) /* that a doubted peer has for its PONG, beyond two round trips */
+/* The time that a peer has to respond to a liveness check, in addition to two round trips. */
+#define DOUBT (3 * NS_PER_SECOND)
 
-#define SINK_MIN 8192 /* payloads from here on are read straight into a body */
+#define SINK_MIN 8192 /* Payloads of at least this many bytes are read directly into a body. */
 
 static struct link *link_of(struct net_conn *c)
 {
     return CONTAINER_OF(c, struct link, conn);
 }
 
-/* Copies the text with its control characters as \xNN: what a peer calls itself must not start a log line. */
+/* Copies the text with its control characters as \xNN, so that a name chosen by a peer cannot forge a log
+ * line. */
 static void escape(const char *text, char *to)
 {
     for (const unsigned char *c = (const unsigned char *)text; *c != '\0'; c++) {
@@ -44,7 +46,8 @@ static bool take_line(const struct link *l, const struct log_budget *budget, int
     return log_budget_take((struct log_budget *)(uintptr_t)budget, env_mono_ns(l->params->env), burst, rate);
 }
 
-/* Anybody can connect to a port again and again, so each connection's own budget is not enough. */
+/* Returns whether the log budgets allow a line. A peer can reconnect without limit, so accepted connections
+ * also share a budget for their port. */
 static bool may_log(const struct link *l, enum log_level level)
 {
     bool is_fault = level == LOG_ERR || level == LOG_WRN;
@@ -78,7 +81,7 @@ void link_log(const struct link *l, enum log_level level, const char *fmt, ...)
         log_at(l->params->log, level, "%s - %s", l->label, escaped);
 }
 
-/* ---- the end ---- */
+/* ---- closing ---- */
 
 static void drop_pending(struct link *l)
 {
@@ -179,7 +182,8 @@ void link_ping(struct link *l)
     net_conn_send(&l->conn, SLICE_LIT("PING\r\n"));
 }
 
-/* A link takes these at each read, so a reload reaches it with its next PING at the latest. */
+/* Copies the current settings into the link. It runs at each read, so a reload takes effect with the peer's
+ * next PING at the latest. */
 static void follow_settings(struct link *l)
 {
     const struct link_settings *now = link_settings_of(l->params);
@@ -194,7 +198,8 @@ static int64_t ping_interval(const struct link *l)
     return most > 0 && wait > most ? most : wait;
 }
 
-/* How far it is away is asked again after an hour. */
+/* Returns whether recent traffic makes a PING unnecessary. A PING is still sent once an hour to measure the
+ * round-trip time. */
 static bool needs_no_ping(const struct link *l)
 {
     int64_t now = l->conn.loop->now;
@@ -206,7 +211,8 @@ static void on_ping_due(void *ctx)
 {
     struct link *l = ctx;
     if (l->kind->held_since != NULL && l->kind->held_since(l, l->conn.loop->now - ping_interval(l))) {
-        /* The peer's PINGs and PONGs wait behind its messages. Neither side must take the other for dead. */
+        /* The rate limit has paused reading, so the peer's PINGs and PONGs are queued after its unread
+         * messages. Neither side must consider the other stale. */
         l->pings_out = 0;
         net_conn_send(&l->conn, SLICE_LIT("PONG\r\n"));
         arm_ping(l, ping_interval(l));
@@ -232,7 +238,8 @@ static void arm_ping(struct link *l, int64_t wait)
     net_arm(l->conn.loop, &l->ping_timer, l->conn.loop->now + wait, on_ping_due, l);
 }
 
-/* The first one comes soon, as it measures the way; and not from all servers at once. */
+/* Schedules the first PING. It comes early because it measures the round-trip time, and has jitter so that
+ * servers do not all send it at once. */
 static void begin_pinging(struct link *l)
 {
     int64_t wait = ping_interval(l) < NS_PER_SECOND ? ping_interval(l) : NS_PER_SECOND;
@@ -258,7 +265,7 @@ static void set_level(struct link *l, enum compression_mode level)
         s2_layer_set_plain(l->pack, level == COMPRESSION_PLAIN);
 }
 
-/* The farther the peer, the more its packing is worth. */
+/* Sets the compression level from the round-trip time. A more distant peer gets a higher level. */
 static void choose_level(struct link *l, int64_t rtt)
 {
     set_level(l, compression_level(&l->compression, rtt));
@@ -288,7 +295,8 @@ void link_start_compression(struct link *l)
         link_close(l, "Write Error");
         return;
     }
-    l->input_is_compressed = l->conn.layer == NULL; /* else frames follow, and these are packed */
+    /* With WebSocket, the buffered input consists of frames, and only their contents are compressed. */
+    l->input_is_compressed = l->conn.layer == NULL;
     net_conn_layer(&l->conn, l->pack);
 }
 
@@ -318,7 +326,7 @@ slice link_compression(const struct link *l)
 
 /* ---- messages from the peer ---- */
 
-/* One writer: others only read. */
+/* Adds to a counter that only one thread writes, so no atomic read-modify-write is needed. */
 static void add(_Atomic uint64_t *n, uint64_t more)
 {
     atomic_store_explicit(n, atomic_load_explicit(n, memory_order_relaxed) + more, memory_order_relaxed);
@@ -338,7 +346,8 @@ static slice moved(slice s, const uint8_t *from, const uint8_t *to)
     return s.len == 0 ? SLICE_EMPTY : slice_make(to + (s.ptr - from), s.len);
 }
 
-/* Keep the line: the read buffer will move. */
+/* Clones the message's control line, because the read buffer will move. Returns NULL on allocation
+ * failure. */
 static struct link_pending *keep_line(const struct codec_fabric_msg *m)
 {
     struct link_pending *p = malloc(sizeof *p + m->line.len);
@@ -365,8 +374,8 @@ static void deliver(struct link *l, const struct codec_fabric_msg *m, slice payl
         link_report_pace(l, d, m->account, m->subject);
 }
 
-/* The payload has not all come. The rest of a large one is read straight into a body; that of a small one
- * comes with what follows it, which saves a read. */
+/* Starts a message whose payload is incomplete. The rest of a large payload is read directly into a body. The
+ * rest of a small one is read together with the input after it, which saves a read. */
 static void begin_pending(struct link *l, const struct codec_fabric_msg *m, slice *in)
 {
     l->pending = keep_line(m);
@@ -544,7 +553,8 @@ static void on_error(struct link *l, const struct codec_fabric_event *e)
     }
 }
 
-/* An acceptor wants CONNECT before anything else. */
+/* Returns whether the peer may send the next line, and refuses the login if not. An accepted peer must begin
+ * with CONNECT, or with an INFO that negotiates compression. */
 static bool may_speak(struct link *l, slice in)
 {
     if (l->dial != NULL || l->received_connect || in.len == 0 || in.ptr[0] == 'C' || in.ptr[0] == 'c')
@@ -556,7 +566,8 @@ static bool may_speak(struct link *l, slice in)
     return false;
 }
 
-/* What stands behind the line that began it is packed. */
+/* Passes the input after the line that started compression to the compression layer. Returns false if it has
+ * closed the link. */
 static bool give_to_pack(struct link *l, slice in)
 {
     l->input_is_compressed = false;
@@ -568,7 +579,8 @@ static bool give_to_pack(struct link *l, slice in)
     return true;
 }
 
-/* What the peer has said, but for its secrets. */
+/* Logs a received line at trace level. The arguments of CONNECT are omitted because they contain
+ * credentials. */
 static void trace(const struct link *l, const uint8_t *line, const struct codec_fabric_event *e)
 {
     if (!log_enabled(l->params->log, LOG_TRC) || e->kind == CODEC_FABRIC_PAYLOAD)
@@ -774,7 +786,8 @@ static void on_down(struct net_conn *conn, enum net_down why, int err)
     link_close(link_of(conn), reasons[why]);
 }
 
-/* What was late is tried again as long as some of it goes. */
+/* Handles a missed write deadline. The link stays open if some bytes were written, unless `late_closes` is
+ * set. */
 static void on_late(struct net_conn *conn, size_t chunks, size_t bytes, bool wrote)
 {
     (void)chunks;
@@ -830,7 +843,8 @@ static void end_doubt(void *ctx)
     l->last_when_doubted = 0;
 }
 
-/* Further doubts must not put the verdict off. */
+/* Sends the PING of a liveness check and arms its timeout. A further request during the check must not
+ * postpone that timeout. */
 static void begin_doubt(struct link *l)
 {
     struct net_loop *loop = l->conn.loop;
@@ -900,7 +914,8 @@ static void on_secured(struct net_conn *conn, const char *error)
         return;
     }
     if (error != NULL) {
-        /* Balancers look at the port for leaf nodes, too, and speak no TLS. */
+        /* Load balancers probe the leaf node port without TLS, so that failure is logged only at debug
+         * level. */
         bool probe = l->kind->delivery == DELIVERY_LEAF && strcmp(error, NET_TLS_NO_TLS) == 0;
         link_log(l, probe ? LOG_DBG : LOG_ERR, "TLS %s handshake error: %s", l->kind->tls_name, error);
         link_close(l, "TLS Handshake Failure");
@@ -935,11 +950,11 @@ void link_secure(struct link *l, struct net_tls_context *tls, slice first)
     }
 }
 
-/* ---- the end of it ---- */
+/* ---- destruction ---- */
 
 static void on_closed(struct net_conn *conn)
 {
-    end(link_of(conn), 0); /* a loop that ends takes its connections with it */
+    end(link_of(conn), 0); /* A stopping loop closes its connections without link_close. */
 }
 
 static void on_free(struct net_conn *conn)
@@ -960,7 +975,7 @@ static const struct net_conn_handler handler = {.bytes = on_bytes,
                                                 .closed = on_closed,
                                                 .free = on_free};
 
-/* ---- the beginning ---- */
+/* ---- creation ---- */
 
 static void make_label(struct link *l)
 {

@@ -6,7 +6,9 @@
  *
  * A link belongs to the loop of its connection, and functions and callbacks run there unless marked
  * otherwise. Other threads write to its outbox. The connection frees the link after it has closed. See
- * docs/spec/fabric.md 1. */
+ * docs/spec/fabric.md 1.
+ *
+ * Tests: test_link_rules, test_link_allocations, test_fabric_times, test_fabric_sim */
 #ifndef FABRIC_LINK_H
 #define FABRIC_LINK_H
 
@@ -54,8 +56,8 @@ struct link_params {
     struct compression compression;               /* all zero: this kind does not support compression */
     struct net_tls_context *tls;                  /* NULL: none */
     slice tls_name; /* TLS server name for a peer dialled by IP address; empty: that address */
-    /* Of the accepted connections together: [0] before their authentication, [1] after it. */
-    struct log_budget log_budgets[2]; /* last */
+    /* The log budgets that all accepted connections share: [0] before their authentication, [1] after it. */
+    struct log_budget log_budgets[2]; /* It must be the last member, for link_params_copy. */
 };
 
 /* Returns the parameters with new budgets. An assignment would race with the links that use the old ones. */
@@ -66,14 +68,15 @@ static inline struct link_params link_params_copy(const struct link_params *from
     return copy;
 }
 
-enum { LOG_PORT_BURST = 1000, LOG_PORT_RATE = 20 }; /* lines, and lines a second, of each */
+/* The burst in lines and the rate in lines a second of each of the log_budgets. */
+enum { LOG_PORT_BURST = 1000, LOG_PORT_RATE = 20 };
 
 /* The credentials required of an inbound route or gateway. */
 struct peer_login {
     slice user, password; /* the password is plain or bcrypt; an empty user admits every peer */
     bool check_hosts;     /* instead, the peer's certificate must name one of `hosts` */
     bool map_user;        /* instead, the peer's certificate must name `user` */
-    const slice *hosts;   /* of the configured URLs */
+    const slice *hosts;   /* The hosts of the configured URLs. */
     size_t host_count;
 };
 
@@ -83,7 +86,7 @@ struct link_kind {
     const char *closed;   /* in "... connection closed", such as "Router" */
     const char *id;       /* "rid" */
     const char *tls_name; /* "route" */
-    size_t size;          /* of the struct that begins with a struct link */
+    size_t size;          /* The size of the kind's struct, which begins with a struct link. */
     enum codec_fabric_dialect dialect;
     enum delivery_kind delivery;
     int64_t ping_interval_max; /* upper bound in ns on the configured ping interval; 0: none */
@@ -102,18 +105,19 @@ struct link_kind {
     /* Announces a line that on_interest will get soon, so that the kind can prefetch. Changes no state. */
     void (*prefetch_interest)(struct link *l, const struct codec_fabric_interest *in);
     void (*on_account)(struct link *l, slice account, bool gained); /* A+ and A-; NULL ignores them */
-    /* With link.rate_limited: returns whether a complete message may be handled now. If not, it has
-     * paused the connection, and is asked again about the same message. */
+    /* Called if link.rate_limited is set. Returns whether a complete message may be handled now. If it
+     * returns false, it has paused the connection, and is called again for the same message later. */
     bool (*admits)(struct link *l, const struct codec_fabric_msg *m);
-    /* With `admits`: returns whether it has refused a message after the monotonic time `since`. */
+    /* Returns whether `admits` has refused a message after the monotonic time `since`. It accompanies
+     * `admits`. */
     bool (*held_since)(const struct link *l, int64_t since);
     /* Handles a complete message. `body` is the buffer that holds the payload, or NULL. */
     void (*on_message)(struct link *l, const struct codec_fabric_msg *m, slice payload, struct body *body);
     /* Returns the account of a run whose frames name `account`, and sets its origin. Returns NULL if each
      * message must pass on_message. */
     struct account *(*account_of_run)(struct link *l, slice account, struct origin *from);
-    /* Optional: returns whether on_message would publish this message of a run unchanged. With
-     * `known_subject`, it has admitted that subject to the run before. */
+    /* Optional: returns whether on_message would publish this message of a run unchanged. `known_subject` is
+     * true if this callback has already admitted the same subject to the run. */
     bool (*admits_to_run)(struct link *l, const struct codec_fabric_msg *m, bool known_subject);
     void (*on_pong)(struct link *l); /* or NULL */
     /* Optional: handles a note (link_send_note) of an authenticated peer. It must ignore unknown verbs. */
@@ -175,7 +179,7 @@ struct link {
     const char *reason;   /* the close reason, valid during kind->end; NULL: none, as when the loop ends */
     char ip[NET_ADDR_TEXT];
     char label[96];
-    uint16_t port;   /* of the peer, as the label shows it */
+    uint16_t port;   /* The peer's port, as the label shows it. */
     int64_t started; /* ns of Unix time */
     int64_t pinged;  /* monotonic ns: when the last PING was sent, or the link began */
     int64_t lively;  /* monotonic ns: when the peer last sent anything but PONG */
@@ -184,17 +188,19 @@ struct link {
     _Atomic(enum compression_mode) effective_compression;
     struct net_layer *pack; /* the compression layer; NULL: none */
     bool websocket;         /* the connection was accepted over WebSocket */
-    bool late_closes;       /* that of the link_settings at the last read */
+    bool late_closes;       /* The value of link_settings.late_closes at the last read. */
     bool agreed;
     bool input_is_compressed; /* buffered input after the current line is compressed */
     _Atomic int64_t rtt;      /* ns; monitoring reads this and the following fields */
     _Atomic int64_t last;     /* ns of Unix time: when input last arrived */
     _Atomic uint64_t in_msgs, in_bytes;
     struct told_pace told[LINK_TOLD_PACES];
-    int64_t pauses_earned_at;  /* when it will have earned the pauses that it has taken: link_pace.c */
+    /* The time at which the link's credit for pauses will cover the pauses that it has taken
+     * (link_pace.c). */
+    int64_t pauses_earned_at;
     struct heard_paces *heard; /* the paces that the peer has set, or NULL; under the outbox lock */
-    atomic_bool doubted;       /* link_doubt was called */
-    int64_t last_when_doubted; /* the value of `last` at the PING that followed */
+    atomic_bool doubted;       /* link_doubt has requested a liveness check. */
+    int64_t last_when_doubted; /* The value of `last` when the PING of that liveness check was sent. */
 };
 
 /* [loop l] Creates a link on `pipe`, which was accepted (`dial` is NULL) or dialled, and takes ownership

@@ -1,4 +1,5 @@
-/* Carries a pace (delivery/pacing.h) back to the server from which the messages come.
+/* Sends a pace, the delay that slows publishers (delivery/pacing.h), to the server from which the messages
+ * come.
  *
  * The note "PACE <ns per message> <ns per KiB> <filter> [<account>]" asks the peer to pace the publishers of
  * matching messages that it sends on this connection. Each such message renews the note while the receiver is
@@ -19,14 +20,13 @@
  * that has merely logged in, must not slow them more. */
 #define SLOW_PEER_PER_KIB INT64_C(160000)
 
-/* Large requests are paced while so many bytes wait for the connection. Other messages are not, because their
- * publishers may not care about this peer. */
+/* Large requests are paced while more than BACKLOG_FROM bytes are queued for the connection. Other messages
+ * are not, because their publishers may not care about this peer. */
 #define BACKLOG_FROM ((size_t)2 << 20)
 #define BACKLOG_FULL ((size_t)16 << 20)
 
-/* The pauses of a connection whose messages would overflow a stream. A route or gateway carries other
- * accounts too, so it earns a pause only by being read: a tenth of the time, and at most a second in reserve.
- */
+/* The limits on pausing a connection whose messages would overflow a stream. A route or gateway also carries
+ * other accounts, so its pauses take at most a tenth of the time, with a burst of at most a second. */
 #define URGENT_PAUSE_MAX INT64_C(50000000)
 #define PAUSE_RESERVE    NS_PER_SECOND
 enum { TIME_PER_PAUSE = 10 };
@@ -36,7 +36,7 @@ enum { HEARD_MAX = 16, TEXT_MAX = 2 * PACING_FILTER_MAX };
 struct heard_pace {
     struct pace pace;
     int64_t until;
-    uint64_t account; /* the hash of its name in the frames */
+    uint64_t account; /* The hash of the account name as it appears in the frames. */
     size_t filter_len;
     uint8_t filter[PACING_FILTER_MAX];
 };
@@ -63,7 +63,8 @@ static size_t removed_prefix(slice filter, slice subject)
     return subject.len;
 }
 
-/* The messages that the peer sent before it had the pace can exceed a stream's buffer. */
+/* Pauses reading from the link, because the messages that the peer sent before it received the pace can
+ * overflow a stream's buffer. */
 static void pause_reading(struct link *l, int64_t cost)
 {
     int64_t now = l->conn.loop->now;
@@ -75,7 +76,8 @@ static void pause_reading(struct link *l, int64_t cost)
         (l->peer.kind != DELIVERY_LEAF && earned_at - now > PAUSE_RESERVE * TIME_PER_PAUSE))
         return;
     l->pauses_earned_at = earned_at;
-    (void)net_conn_pause(&l->conn, now + pause); /* Otherwise the stream refuses what it has no room for. */
+    /* If the pause fails, the stream refuses the messages that do not fit. */
+    (void)net_conn_pause(&l->conn, now + pause);
 }
 
 void link_report_pace(struct link *l, struct delivery *d, slice account, slice subject)
@@ -102,7 +104,7 @@ void link_report_pace(struct link *l, struct delivery *d, slice account, slice s
         link_send_note(l, &d->loop->touched, slice_str(text));
 }
 
-/* ---- their sender ---- */
+/* ---- the sender of the messages ---- */
 
 /* Returns the decimal number, up to PACING_PAUSE_MAX. */
 static int64_t cost_of(slice word)
@@ -139,7 +141,9 @@ void link_hear_pace(struct link *l, slice words)
     if (l->peer.kind == DELIVERY_LEAF && l->dial == NULL)
         h.pace = (struct pace){0, h.pace.per_kib < SLOW_PEER_PER_KIB ? h.pace.per_kib : SLOW_PEER_PER_KIB};
     outbox_lock(&l->conn.out);
-    if (l->heard == NULL) /* Without memory the stream refuses what it has no room for. */
+    /* On allocation failure the pace is ignored, and the peer's stream refuses the messages that do not
+     * fit. */
+    if (l->heard == NULL)
         l->heard = calloc(1, sizeof *l->heard);
     if (l->heard != NULL)
         *place_for(l->heard, &h) = h;

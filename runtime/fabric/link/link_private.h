@@ -4,10 +4,11 @@
 
 #include "fabric/link/link.h"
 
-enum { LINK_LARGE_REQUEST = 4096 }; /* bytes from which a backlog of the link paces a request */
+/* The minimum size in bytes of a request that is paced when the link has a backlog. */
+enum { LINK_LARGE_REQUEST = 4096 };
 
-/* Sends the peer the pace that its message on `subject` has met, and clears d->pacing. `account` is the name
- * in the frame, which may be empty. */
+/* Sends the peer the pace that delivering its message on `subject` has incurred, and clears d->pacing.
+ * `account` is the name in the frame, which may be empty. */
 void link_report_pace(struct link *l, struct delivery *d, slice account, slice subject);
 /* Handles the words of the peer's note PACE. */
 void link_hear_pace(struct link *l, slice words);

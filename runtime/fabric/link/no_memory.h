@@ -17,7 +17,7 @@ static inline void link_no_memory(struct link *l, struct touched *t)
     link_request_close(l, t, "Out Of Memory");
 }
 
-/* Does the same on the link's own loop. */
+/* Like link_no_memory, for a caller on the link's own loop. */
 static inline void link_no_memory_here(struct link *l)
 {
     link_no_memory(l, &l->conn.loop->touched);

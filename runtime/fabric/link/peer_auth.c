@@ -9,7 +9,7 @@
 
 /* ---- certificates ---- */
 
-/* Is it that host? A leading * stands for one label. */
+/* Returns whether a certificate's DNS name matches the host. A leading * stands for one label. */
 static bool names_host(slice name, slice host)
 {
     if (name.len > 1 && name.ptr[0] == '*' && name.ptr[1] == '.') {
@@ -113,7 +113,7 @@ static void end_delay(void *ctx)
 void peer_auth_cancel(struct link *l)
 {
     if (l->check != NULL)
-        l->check->link = NULL; /* the job's end frees it */
+        l->check->link = NULL; /* The completion of the job or of the login delay frees the check. */
     l->check = NULL;
 }
 

@@ -6,7 +6,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#define READS 16 /* without a byte of data, before others have their turn */
+/* The maximum number of steps without decompressed data before other connections get their turn. */
+#define READS 16
 /* The peer reads nothing of a block until it has all of it, so larger ones would silence a narrow link. */
 #define BLOCK ((size_t)32 * 1024)
 
@@ -14,9 +15,10 @@ struct pack {
     struct net_layer layer; /* first */
     bool plain;
     struct s2_reader reader;
-    uint8_t *raw; /* read and not unpacked; nothing while it is empty */
+    uint8_t *raw; /* Compressed input that has not been decoded yet. NULL while there is none. */
     size_t at, len, cap;
-    slice data;   /* unpacked and not given away: in `raw`, or the reader's */
+    /* Decoded bytes that have not been returned yet. They point into `raw` or into the reader's buffer. */
+    slice data;
     bool starved; /* there is no whole chunk in `raw` */
 };
 
@@ -27,7 +29,8 @@ static struct pack *of(struct net_layer *layer)
 
 /* ---- reading ---- */
 
-/* Room for `more` bytes behind those that wait; they move to the front. */
+/* Makes room for `more` bytes after the unread input, which may move to the front. Returns false on
+ * allocation failure. */
 static bool make_room(struct pack *p, size_t more)
 {
     size_t have = p->len - p->at;
@@ -78,7 +81,8 @@ static ssize_t give(struct pack *p, void *buf, size_t len)
     return (ssize_t)n;
 }
 
-/* The next chunk with data, if it is all there. false: the stream is broken. */
+/* Decodes the next data chunk into `data` if the chunk is complete. Returns false if the stream is
+ * corrupt. */
 static bool unpack(struct pack *p)
 {
     size_t used;
@@ -183,7 +187,7 @@ static bool layer_wrap(struct net_layer *layer, struct net_conn *conn, struct ch
     (void)conn;
     while (*list != NULL) {
         if ((*end = pack_some(list, mode)) == NULL) {
-            *end = *list; /* all of it is to be freed */
+            *end = *list; /* Keep the unencoded chunks in the list, so that they are freed too. */
             *list = packed;
             return false;
         }
@@ -193,7 +197,7 @@ static bool layer_wrap(struct net_layer *layer, struct net_conn *conn, struct ch
     return true;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static void destroy(struct net_layer *layer)
 {

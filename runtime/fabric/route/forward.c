@@ -11,7 +11,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The connection to the same server on which the interest of that account is told, if it is open to all. */
+/* Returns the route to the same server that serves the account `after`, unless that route is dedicated to one
+ * account. Otherwise returns `r`. */
 static struct route *beside(struct route *r, const struct account *after)
 {
     struct fabric *f = fabric_of(r);
@@ -27,12 +28,14 @@ static struct route *beside(struct route *r, const struct account *after)
     return r;
 }
 
-/* What waits long for a route has left the caches when it is written, which then takes twice the time. So a
- * client that publishes faster than the other server reads rests a moment. Not when that server is far
- * behind: then it would only hold up whoever else gets these messages. */
+/* Data that waits long in a route's outbox has left the CPU caches when it is written, and the write then
+ * takes twice as long. So a client that publishes faster than the other server reads is paused briefly. There
+ * is no pause when that server is far behind, because it would only delay the other subscribers of these
+ * messages. */
 #define AHEAD_FROM ((size_t)512 << 10)
 #define AHEAD_TO   ((size_t)16 << 20)
-#define AHEAD_SIZE 256 /* smaller messages cost more than their bytes */
+/* Smaller messages are not paced, because their cost does not depend mainly on their bytes. */
+#define AHEAD_SIZE 256
 
 static void pace(struct origin *from, size_t waits, size_t size)
 {
@@ -65,7 +68,8 @@ static bool is_exported(const struct delivery *d, struct account *a, struct rout
            (peer == NULL || peer->import.len == 0 || passes(d, a, r, PEER_IMPORT, &peer->in, subject));
 }
 
-/* `mark` goes before the queue groups; it may be empty. */
+/* Sends one message over the route, and returns whether it was queued. `mark` precedes the queue groups and
+ * may be empty. */
 static bool send_frame(struct delivery *d, struct origin *from, struct account *a, slice mark,
                        const struct delivery_frame *to, struct message *whole)
 {
@@ -74,7 +78,7 @@ static bool send_frame(struct delivery *d, struct origin *from, struct account *
         r = beside(r, from->after);
     if (!is_exported(d, a, r, whole->subject))
         return false;
-    message_share(whole); /* once for all peers */
+    message_share(whole); /* The shared body is created once for all peers. */
     struct message bare, *m = whole;
     if (!r->headers && whole->hdr.len > 0) {
         bare = *whole;
@@ -188,8 +192,9 @@ static bool send_message(struct delivery *d, struct origin *from, struct account
     bool marks = to->group_count > 0 && atomic_load_explicit(&to->peer->requeues, memory_order_relaxed);
     if (marks && (from->from == FROM_ROUTE || from->choice == HUB_CHOSE_THIS) && !to->plain)
         return requeue(d, from, a, to, m);
-    /* A message that came back would no longer be known as the publisher's own, which wants no echo. A mark
-     * at the start of the list keeps it away without making the frame a requeued one. */
+    /* The publisher wants no echo, but a message that was requeued back here would not be recognized as its
+     * own. This server's mark at the start of the list prevents that, without making the frame a requeued
+     * one. */
     if (marks && from->no_echo && is_member(d, from, a, m->subject))
         return send_numbered(d, from, a, own_mark(to, own), to, m);
     return send_numbered(d, from, a, frame_via(from), to, m);

@@ -16,7 +16,7 @@ static void keep(char *to, size_t size, slice text)
     snprintf(to, size, "%.*s", LOG_SLICE(text));
 }
 
-/* ---- what this side says ---- */
+/* ---- sending INFO and CONNECT ---- */
 
 static void put_rights(const struct fabric *f, struct codec_info *info)
 {
@@ -39,7 +39,7 @@ static void put_info_as(struct route *r, const char *cluster, bool dynamic, bool
     uint8_t random[15];
     env_random(r->link.params->env, random, sizeof random);
     for (size_t i = 0; i < sizeof random; i++)
-        nonce[i] = (char)('a' + random[i] % 26); /* nobody signs it */
+        nonce[i] = (char)('a' + random[i] % 26); /* The nonce is never signed. */
     info.cluster = slice_str(cluster);
     info.cluster_dynamic = dynamic;
     info.nonce = slice_make(nonce, sizeof random);
@@ -63,7 +63,7 @@ static void put_info_as(struct route *r, const char *cluster, bool dynamic, bool
     info.ldm = lame_duck;
     info.connect_urls = own->urls.plain;
     info.ws_connect_urls = own->urls.websocket;
-    if (!lame_duck) /* Only that INFO is sent from another loop. */
+    if (!lame_duck) /* The lame duck INFO is the only one that another loop sends. */
         r->urls_version = own->number;
     put_rights(fabric_of(r), &info);
     codec_info_write(&out, &info, CODEC_INFO_SPACE);
@@ -112,13 +112,15 @@ static void send_connect(struct route *r)
     link_send_lines(&r->link, &out, &r->link.conn.loop->touched);
 }
 
-/* Whoever dials for a pool tells its slot, once it knows that: with the INFO that comes later. */
+/* Returns whether this side announces a pool slot. The dialler of a pooled route defers its INFO until it
+ * knows the slot. */
 static bool tells_slot(const struct route *r)
 {
     return r->link.dial != NULL && pool_size(fabric_of(r)) > 0 && server_of(r->link.dial)->account.len == 0;
 }
 
-/* ... and whoever may compress hears first how the other end does. */
+/* Returns whether this side defers its INFO: to announce a slot, or because a dialler that may compress first
+ * needs the peer's compression mode. */
 static bool tells_later(const struct route *r)
 {
     return tells_slot(r) || (r->link.dial != NULL && compression_possible(r->link.offered_compression));
@@ -139,7 +141,8 @@ void route_send_deferred_info(struct route *r)
         put_info_as(r, f->cluster, f->cluster_dynamic, false, &r->link.conn.loop->touched);
 }
 
-/* From here on both ends compress: each says so, who has dialled in plain words. */
+/* Starts compression and sends another INFO. The dialler sends it before compression starts, the acceptor
+ * after. */
 static void begin_packing(struct route *r)
 {
     if (r->link.dial != NULL)
@@ -149,7 +152,7 @@ static void begin_packing(struct route *r)
         route_send_info(r);
 }
 
-/* Two servers that know this one should know each other, too. */
+/* Sends `to` an INFO about the server at the other end of `of`, so that the two can connect to each other. */
 void route_send_gossip(struct route *to, const struct route *of, uint8_t gossip, struct touched *t)
 {
     struct codec_out out = {.grow = delivery_text_grow};
@@ -170,7 +173,8 @@ void route_send_gossip(struct route *to, const struct route *of, uint8_t gossip,
 
 /* ---- the cluster's name ---- */
 
-/* Do both belong together? A generated name gives way to a configured one, and the lower to the higher. */
+/* Returns whether the peer's cluster name is compatible, and may adopt it. A configured name replaces a
+ * generated one. Of two generated names, the higher wins. */
 static bool agree(struct route *r, slice theirs, bool dynamic)
 {
     struct fabric *f = fabric_of(r);
@@ -239,13 +243,14 @@ void route_on_connect(struct link *l, slice json)
 
 /* ---- INFO ---- */
 
-/* There is such a route already. */
+/* Updates the dial after its connection turned out to duplicate an existing route. */
 static void give_way(struct known_server *s, slice id)
 {
     if (s->extra)
         s->dial.over = true;
     else
-        dial_skip_address(&s->dial, false); /* the name may lead to servers that nobody here knows */
+        /* Other addresses of the host name may lead to servers that are not known yet. */
+        dial_skip_address(&s->dial, false);
     keep(s->id, sizeof s->id, id);
 }
 
@@ -268,7 +273,7 @@ static void meet(struct route *r, const struct codec_info *info)
         return;
     }
     if (!r->link.agreed && link_negotiate_compression(&r->link, info->compression)) {
-        begin_packing(r); /* the next INFO counts */
+        begin_packing(r); /* The handshake continues with the peer's next INFO. */
         return;
     }
     if (r->link.conn.closing)
@@ -311,12 +316,12 @@ static void meet(struct route *r, const struct codec_info *info)
     }
     link_authenticated(&r->link);
     route_begin_interest(r);
-    route_follow(r); /* a reload may have come in between */
+    route_follow(r); /* A reload may have happened during the handshake. */
     if (tells_slot(r) && r->pooled)
-        link_ping(&r->link); /* its answer asks for the next one */
+        link_ping(&r->link); /* The PONG triggers the dial of the pool's next route. */
 }
 
-/* It tells of another cluster. */
+/* Handles an INFO with gossip about a gateway. */
 static void hear_of_cluster(struct route *r, const struct codec_info *info)
 {
     if (fabric_of(r)->gateways == NULL)
@@ -329,15 +334,15 @@ static void hear_of_cluster(struct route *r, const struct codec_info *info)
         gateways_on_route_gossip(fabric_of(r)->gateways, r, info);
 }
 
-/* A reload of the peer has given that account a connection of its own. It waits until it hears that nothing
- * else is meant for it here. */
+/* Handles an INFO that announces a dedicated route for an account after the peer's reload. Drops the
+ * account's interest on this route and sends the acknowledgement that the peer waits for. */
 static void hear_of_account(struct route *r, const struct codec_info *info)
 {
     struct codec_out out = {.grow = delivery_text_grow};
     const struct codec_info answer = {.route_pool_size = info->route_pool_size,
                                       .route_acc_add_reqid = info->route_acc_add_reqid};
     if (info->route_account.len == 0)
-        return; /* an answer: this server has not asked */
+        return; /* This INFO is an acknowledgement, which this server has not requested. */
     route_drop_account(r, info->route_account);
     codec_info_write(&out, &answer, CODEC_INFO_SPACE);
     link_send_lines(&r->link, &out, &r->link.conn.loop->touched);

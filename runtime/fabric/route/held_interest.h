@@ -10,16 +10,16 @@
 #include "fabric/link/link.h"
 
 #define HELD_ACCOUNT_MAX ((size_t)16 << 20) /* bytes of one account on one connection */
-#define HELD_TOTAL_MAX   ((size_t)64 << 20) /* ... of all accounts */
+#define HELD_TOTAL_MAX   ((size_t)64 << 20) /* The bytes of all accounts on one connection. */
 #define HELD_NAMES_MAX   ((size_t)65536)    /* accounts on one connection */
 #define HELD_NAME_MAX    1024               /* bytes of an account's name */
 
-/* Of one connection. */
+/* The held interest of one connection. */
 struct held_total {
     size_t bytes, names;
 };
 
-/* Of one account on it. */
+/* The held interest of one account on one connection. */
 struct held_account {
     size_t bytes;
     bool incomplete; /* some of its interest was dropped */

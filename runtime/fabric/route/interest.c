@@ -21,7 +21,7 @@ static void write_line(struct route *r, struct touched *t, const struct account 
     interest_line_write(&r->link, t, &e, k->origin.len + a->name.len + k->subject.len + k->queue.len);
 }
 
-/* The route's lock is held. */
+/* Warns once if the peer does not support MQTT shared subscriptions. The caller holds the route's lock. */
 static void warn_of_shared_subscription(struct route *r, slice queue)
 {
     if (r->has_warned_of_sharing || r->link.peer.requeues || !shared_queue_is(queue))
@@ -34,8 +34,9 @@ static void warn_of_shared_subscription(struct route *r, slice queue)
         r->name);
 }
 
-/* Tell what differs from what the peer was told, or `again` all that is wanted: what is not to be imported
- * counts as not wanted. The lock of the account's sublist is held. */
+/* Sends the key's interest if it differs from what was last advertised, or with `again` also if it is
+ * unchanged and nonzero. A subject that the import permissions deny counts as no interest. The caller holds
+ * the lock of the account's sublist. */
 static void tell(struct route *r, struct touched *t, const struct account *a, const struct adverts_key *key,
                  uint64_t number, bool again)
 {

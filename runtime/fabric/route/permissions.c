@@ -1,4 +1,4 @@
-/* What crosses routes: docs/spec/fabric.md 3.11. */
+/* Route permissions, which decide the subjects that cross routes: docs/spec/fabric.md 3.11. */
 #include "fabric/route/route.h"
 
 #include "account/reply_prefix.h"
@@ -38,7 +38,7 @@ bool route_passes(const struct codec_permission *p, slice subject)
            (route_may(p, bare) || route_may(p, subject));
 }
 
-/* ---- ours ---- */
+/* ---- this server's permissions ---- */
 
 static size_t size_of(const struct codec_json_strings *from)
 {
@@ -48,7 +48,8 @@ static size_t size_of(const struct codec_json_strings *from)
     return size;
 }
 
-/* Slices grow from the front of the room, their texts from behind. */
+/* Clones a list of strings into one buffer. The slices grow from its front (`*items`), their texts from its
+ * end (`*end`). */
 static struct codec_json_strings put_copy(const struct codec_json_strings *from, slice **items, uint8_t **end)
 {
     struct codec_json_strings to = {.items = *items, .count = from->count};
@@ -119,7 +120,7 @@ bool fabric_set_permissions(struct fabric *f, const struct codec_permission *imp
     return true;
 }
 
-/* ---- the peer's ---- */
+/* ---- the peer's permissions ---- */
 
 static void put(struct codec_out *to, bool has, const struct codec_permission *p)
 {
@@ -156,8 +157,9 @@ bool route_store_permissions(struct route *r, const struct codec_info *info)
 {
     struct peer_permissions *old = atomic_load_explicit(&r->peer_permissions, memory_order_relaxed);
     struct peer_permissions *new = new_said(info);
-    if (new ==
-        NULL) { /* The old import list would go on filtering. The next connection brings the new one. */
+    /* Close the route, or the old import list would stay in force. The next connection receives the new
+     * list. */
+    if (new == NULL) {
         link_no_memory_here(&r->link);
         return false;
     }

@@ -1,5 +1,5 @@
-/* Several connections to one server: docs/spec/fabric.md 3.7. Each account's interest is told on one of them,
- * and messages leave where the interest came from. */
+/* Several connections to one server: docs/spec/fabric.md 3.7. Each account's interest is advertised on one of
+ * them, and messages are sent on the connection that brought the interest. */
 #include "fabric/route/route.h"
 
 #include <stdio.h>
@@ -79,7 +79,7 @@ unsigned pool_free_slot(const struct route_set *set, const struct route *r)
     return wanted.slot;
 }
 
-/* ---- agreeing ---- */
+/* ---- negotiation ---- */
 
 #define NOT_POSSIBLE "Not possible to have a dedicated route for account \"%.*s\" between those servers"
 #define NO_ROUTE     "No route for account \"%.*s\""
@@ -102,7 +102,8 @@ bool pool_negotiate(struct route *r, const struct codec_info *info)
 {
     struct fabric *f = fabric_of(r);
     int64_t theirs = info->route_pool_size;
-    r->pool_number = atomic_load(&f->pool_number); /* first: a reload may come now */
+    /* Read this before the pool size, so that a concurrent reload is noticed later. */
+    r->pool_number = atomic_load(&f->pool_number);
     unsigned own = pool_size(f);
     r->pooled = own > 0 && theirs > 0;
     r->slots = !r->pooled ? 0 : theirs > own ? (theirs < ROUTE_SLOTS ? (unsigned)theirs : ROUTE_SLOTS) : own;
@@ -125,7 +126,8 @@ bool pool_negotiate(struct route *r, const struct codec_info *info)
     return true;
 }
 
-/* A wrong password must not cause a storm of connections: the next one waits until this one works. */
+/* The next pool connection is dialled only after this one has received a PONG, so that a wrong password
+ * cannot cause a storm of connections. */
 void pool_on_pong(struct link *l)
 {
     struct route *r = route_of(l);

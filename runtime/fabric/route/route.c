@@ -30,7 +30,7 @@ static void begin(struct link *l)
     route_begin_handshake(route_of(l));
 }
 
-/* Two servers that dial each other at the same time may each keep another connection, and so close both.
+/* Two servers that dial each other at the same time may each keep a different connection, and so close both.
  * Returns whether this route may have ended that way: it was refused as a duplicate, or it closed just after
  * a duplicate of it was refused. */
 static bool may_have_crossed(const struct route *r)
@@ -96,7 +96,7 @@ void route_follow(struct route *r)
     route_readvertise(r, false);
 }
 
-/* Who has not been let in yet looks when it is. */
+/* Applies a reload to a registered route. An unregistered route applies it at the end of its handshake. */
 static void renewed(struct link *l)
 {
     if (route_of(l)->registered)

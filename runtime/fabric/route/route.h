@@ -9,7 +9,9 @@
  *     route_login.c  authentication
  *     interest.c     this server's interest
  *     route_subs.c   the peer's interest
- *     forward.c      messages */
+ *     forward.c      messages
+ *
+ * Tests: scenarios_fabric, test_fabric_sim, test_fabric_times */
 #ifndef FABRIC_ROUTE_H
 #define FABRIC_ROUTE_H
 
@@ -50,13 +52,15 @@ struct route {
     struct sublist_scan replay;     /* position of the walk that advertises existing interest */
     struct account_link *replay_at; /* the account that the walk is in */
     bool readvertises;              /* the walk also repeats interest that was already advertised */
-    uint64_t urls_version;          /* the number of the client URLs in its last INFO */
-    uint64_t permissions_version;   /* the version of this server's permissions that it applies */
-    atomic_uint withheld_logged;    /* delivery/withheld.h */
+    /* The version of this server's client URLs in the last INFO sent on the route. */
+    uint64_t urls_version;
+    uint64_t permissions_version; /* the version of this server's permissions that it applies */
+    /* The reasons for withholding a message that have been logged (delivery/withheld.h). */
+    atomic_uint withheld_logged;
     /* The route's place in the pool (pool.c). Set before registration. */
     bool pooled;
     unsigned slot, slots;     /* its index, and the pool size agreed with the peer */
-    unsigned pool_number;     /* fabric.pool_number at that time */
+    unsigned pool_number;     /* The value of fabric.pool_number when the pool was negotiated. */
     char account[ROUTE_NAME]; /* the pinned account; empty: it serves the accounts of its slot */
     bool dialled_next;        /* the first PONG has arrived and the pool's next route was dialled */
     bool received_info;       /* the peer's own INFO has arrived */
@@ -69,7 +73,7 @@ struct route {
     /* The peer's capabilities, from its INFO. Messages may be sent to it before that arrives. */
     atomic_bool headers, leafs;
     atomic_bool forgets_leafs; /* it can remove leaf interest by origin cluster */
-    atomic_bool unnamed_leafs; /* it also does so for leaf nodes without a cluster */
+    atomic_bool unnamed_leafs; /* The peer also accepts leaf interest of leaf nodes without a cluster. */
     char id[ROUTE_TEXT], name[ROUTE_NAME];
     char address[300];           /* the peer's route address */
     char gateway_url[300];       /* its gateway address; empty: none */
@@ -133,7 +137,7 @@ struct known_server {
     slice account;  /* the pinned account to dial for; empty: the pool */
     struct fabric_url url;
     char id[ROUTE_TEXT]; /* set if that server has already connected to us, so no dial is needed */
-    uint8_t text[];      /* of the URL */
+    uint8_t text[];      /* The storage for the strings of `url` and `account`. */
 };
 
 /* The route parameters after a reload. They are kept, because links refer to them while they live. */
@@ -169,22 +173,25 @@ struct pinned_accounts {
 
 struct fabric {
     struct fabric_options options;
-    _Atomic(struct pinned_accounts *) own;      /* never NULL */
-    atomic_uint pool_number;                    /* grows when the pool or `own` changes */
-    _Atomic(const struct link_params *) params; /* for new connections: those of `options` or of `made` */
-    struct route_params *made;                  /* first loop */
+    _Atomic(struct pinned_accounts *) own; /* never NULL */
+    atomic_uint pool_number;               /* grows when the pool or `own` changes */
+    /* The parameters for new connections. They point into `options` or `made`. */
+    _Atomic(const struct link_params *) params;
+    /* The parameters that reloads have created. Only the first loop uses them. */
+    struct route_params *made;
     struct net_listener *listener;
     atomic_int port;
     _Atomic(struct route_set *) routes;
     _Atomic(struct route_permissions *) permissions; /* never NULL */
     _Atomic(struct route_address *) address;         /* never NULL */
-    atomic_uint retries;                             /* of options, as a reload may have changed it */
-    pthread_mutex_t lock;                            /* guards the following fields and changes to `routes` */
-    struct compression compression;                  /* of connections from now on */
+    /* The configured number of connect retries, which a reload may change. */
+    atomic_uint retries;
+    pthread_mutex_t lock;           /* guards the following fields and changes to `routes` */
+    struct compression compression; /* The compression settings for new connections. */
     atomic_uint pool_size;
     _Atomic(struct own_client_urls *) client_urls; /* NULL until the start; reading needs no lock */
     struct account_link *links;
-    struct route_login *login; /* required of inbound routes */
+    struct route_login *login; /* The login that inbound routes must present. */
     char cluster[ROUTE_NAME];  /* the present name */
     bool cluster_dynamic;
     struct dial_kind dialling;

@@ -1,4 +1,4 @@
-/* Who may come in as a route: what the configuration asks for, which a reload may change. */
+/* The login that the configuration requires of inbound routes. A reload may replace it. */
 #include "fabric/link/peer_auth.h"
 #include "fabric/route/route.h"
 
@@ -9,11 +9,11 @@
 
 struct route_login {
     struct peer_login asked;
-    uint64_t number; /* of its user and password, in the order in which they came */
+    uint64_t number; /* A version that grows whenever the user or the password changes. */
     slice hosts[];   /* the texts follow */
 };
 
-/* What a route has said, and under which login it has come in. */
+/* The credentials in a route's CONNECT, and the version of the login against which they were checked. */
 struct route_credentials {
     uint64_t number;
     slice user, password;
@@ -44,7 +44,8 @@ static bool by_certificate(const struct peer_login *asked)
     return asked->check_hosts || asked->map_user;
 }
 
-/* Of one that was let in: would it be so again? [the lock is held] */
+/* Returns whether an authenticated route also satisfies the current login. The caller holds the fabric's
+ * lock. */
 static bool is_welcome(const struct fabric *f, const struct route *r)
 {
     const struct peer_login *asked = &f->login->asked;
@@ -88,7 +89,7 @@ void route_check_login(struct link *l, struct peer_check *c)
     if (l->dial == NULL)
         peer_check_login(c, &f->login->asked);
     else
-        c->welcome = true; /* this server has chosen it */
+        c->welcome = true; /* This server dialled the peer, so the peer needs no login. */
     if (said != NULL)
         said->number = f->login->number;
     pthread_mutex_unlock(&f->lock);

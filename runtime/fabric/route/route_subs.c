@@ -69,8 +69,9 @@ static void remove_sub(struct route *r, struct route_account *a, struct sub *sub
     release(r, a, sub);
 }
 
-/* `known` is the same interest with another weight, or NULL. It is removed last: leaf nodes and other
- * clusters must not hear in between that no member is left. Returns false on allocation failure. */
+/* Adds a subscription of the peer. `known` is the same interest with another weight, or NULL. It is removed
+ * last, so that leaf nodes and other clusters never see the group without members. Returns false on
+ * allocation failure. */
 static bool add_sub(struct route *r, struct route_account *a, struct sub *sub, struct sub *known)
 {
     if (sub == NULL)
@@ -115,7 +116,7 @@ static void bind_account(struct route *r, struct route_account *a, struct accoun
         net_arm(l, &r->retry_timer, l->now + ACCOUNTS_RETRY_NS, retry, r);
 }
 
-/* Removes all its subscriptions and lets go of the account. */
+/* Removes all of the peer's subscriptions in the account and drops the reference to the account. */
 static void unbind_account(struct route *r, struct route_account *a)
 {
     size_t at = 0;
@@ -242,7 +243,7 @@ void route_drop_unexported(struct route *r)
             if (route_may(export, sub_subject(sub)))
                 continue;
             remove_sub(r, a, sub);
-            at--; /* another one may have moved into its slot */
+            at--; /* Another subscription may have moved into the freed slot. */
         }
     }
 }

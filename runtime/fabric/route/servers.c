@@ -18,7 +18,7 @@ static bool needless(struct dial *d)
 
 /* ---- one server ---- */
 
-/* [any] With texts of its own. */
+/* [any] Allocates a known server with its own copies of the strings. Returns NULL on allocation failure. */
 static struct known_server *new_server(struct fabric *f, const struct fabric_url *url, slice account)
 {
     struct known_server *s =
@@ -45,7 +45,8 @@ static void free_server(struct epoch_node *n)
     free(CONTAINER_OF(n, struct known_server, dead));
 }
 
-/* [first loop] Those that are given up. Monitoring may still look at them. */
+/* [first loop] Unlinks the servers whose dial has stopped. They are freed after an epoch, because monitoring
+ * may still read them. */
 static void prune(struct fabric *f)
 {
     struct known_server **at = &f->servers;
@@ -60,7 +61,7 @@ static void prune(struct fabric *f)
     }
 }
 
-/* [first loop] */
+/* [first loop] Adds the server to the list and starts dialling it. */
 static void add_server(struct fabric *f, struct known_server *s)
 {
     prune(f);
@@ -79,9 +80,10 @@ static bool same_url(const struct fabric_url *a, const struct fabric_url *b)
     return same_place(a, b) && slice_eq(a->user, b->user) && slice_eq(a->password, b->password);
 }
 
-/* ---- the configuration's ---- */
+/* ---- configured servers ---- */
 
-/* Does the configuration want such a connection at present? Empty: one for the accounts that share. */
+/* Returns whether the current configuration needs a route for this pinned account. An empty name stands for
+ * the pool, which is always needed. */
 static bool is_wanted(const struct fabric *f, slice account)
 {
     return account.len == 0 || (pool_size(f) > 0 && pool_is_dedicated(f, account));
@@ -105,8 +107,8 @@ static void add_explicit(struct fabric *f, const struct fabric_url *url, slice a
     add_server(f, s);
 }
 
-/* One connection for the accounts that share, and one for each that does not; but for those that there are.
- */
+/* Starts one dial to the URL for the pool and one for each pinned account, unless that dial exists
+ * already. */
 static void add_configured(struct fabric *f, const struct fabric_url *url)
 {
     const struct pinned_accounts *own = pool_pinned(f);
@@ -133,9 +135,8 @@ void servers_start(struct fabric *f)
         add_configured(f, &o->urls[i]);
 }
 
-/* Whose URL is no longer among those, or whose account shares again: not dialled again, and the connections
- * are closed.
- */
+/* Stops the dials whose configured URL is not in `urls` or whose account is no longer pinned, and closes
+ * their routes. */
 static void remove_others(struct fabric *f, const struct fabric_url *urls, size_t count)
 {
     const struct route_set *set = atomic_load_explicit(&f->routes, memory_order_acquire);
@@ -178,9 +179,10 @@ void servers_free(struct fabric *f)
     }
 }
 
-/* ---- those that were heard of, and more connections to the same ---- */
+/* ---- discovered servers and further pool connections ---- */
 
-/* Somebody tells of a server that is dialled already: what has failed until now does not count any more. */
+/* Returns whether a gossiped server is being dialled already. If so, that dial gets a fresh allowance of
+ * attempts. */
 static bool dials_already(const struct fabric *f, const struct known_server *new)
 {
     struct known_server *s = f->servers;
@@ -206,7 +208,7 @@ static void run_add(struct net_task *task, struct net_loop *l)
 static void post(struct known_server *s)
 {
     if (s == NULL)
-        return; /* the next word of that server asks again */
+        return; /* After an allocation failure, the next gossip about that server tries again. */
     s->dial.task.fn = run_add;
     net_post(&s->dial.kind->loops->loops[0], &s->dial.task);
 }
@@ -231,7 +233,7 @@ void servers_add_dedicated(struct route *r)
     for (size_t i = 0; !s->extra && !s->dial.over && !f->stopped && i < own->count; i++) {
         if (fabric_knows(f, r->id, own->names[i]))
             continue;
-        if (s->explicit) /* it was given up if the server had no pool before its restart */
+        if (s->explicit) /* The account's dial has stopped if the server had no pool before its restart. */
             add_explicit(f, &s->url, own->names[i]);
         else if (s->unpooled)
             servers_discovered(r, s->url.host, s->url.port, own->names[i], s->gossip);

@@ -1,4 +1,4 @@
-/* reader.h: whole NATS and MQTT messages out of bytes that arrive in any pieces.
+/* reader.h: assembles whole NATS and MQTT messages from bytes that arrive in pieces of any size.
  *
  *     static uint8_t buffer[1 << 20];
  *     struct codec_reader reader;
@@ -46,15 +46,15 @@ struct codec_reader {
      */
     bool skip_large;
     struct codec_error error; /* for the caller to read: its kind is 0 until a read fails */
-    /* The other members are the reader's. */
+    /* The remaining members are private. */
     bool has_skipped; /* the CRLF of a skipped payload has not arrived */
     const struct codec_reader_protocol *protocol;
     uint8_t *buffer;
     size_t cap;
     size_t held;     /* bytes of the current message in the buffer */
-    size_t parsed;   /* bytes of it that the parser has consumed */
+    size_t parsed;   /* The bytes of the current message that the parser has consumed. */
     size_t discard;  /* bytes of a skipped payload that have not arrived */
-    uint64_t offset; /* of the current message in the stream */
+    uint64_t offset; /* The offset of the current message in the stream. */
 };
 
 /* Prepares a reader of what a NATS client sends, as a server or a proxy needs. It accepts HPUB, and lines of

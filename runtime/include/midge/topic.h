@@ -50,7 +50,7 @@ CODEC_API enum codec_refusal codec_topic_filter_to_subject(struct codec_out *out
  * subject: "lang.c++" and "a/b" have none. */
 CODEC_API enum codec_refusal codec_subject_to_topic(struct codec_out *out, codec_slice subject);
 
-/* The same for the subject of a subscription, whose wildcards become those of a filter. */
+/* Like codec_subject_to_topic, for the subject of a subscription. Its wildcards become those of a filter. */
 CODEC_API enum codec_refusal codec_subject_to_topic_filter(struct codec_out *out, codec_slice subject);
 
 #ifdef __cplusplus

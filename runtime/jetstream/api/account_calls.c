@@ -17,7 +17,8 @@ static void put_limits(struct codec_json_writer *w, const struct js_account_limi
     codec_json_object_end(w);
 }
 
-/* What is used and what may be, of all (0) or of the streams with so many replicas. */
+/* Writes the usage and the limits of the streams with that number of replicas, or of all streams if it is
+ * 0. */
 static void put_usage(const struct js_call *call, struct codec_json_writer *w, const struct meta_account *a,
                       int64_t replicas)
 {
@@ -76,7 +77,7 @@ void start_account_info(struct js_call *call)
     reply_end(call, &w);
 }
 
-/* The account that goes stands in the subject, its requester is the system's. */
+/* Purges the account that the subject names. The request comes from the system account. */
 void start_account_purge(struct js_call *call)
 {
     slice name = slice_from(call->r.subject, JS_API_PREFIX.len + strlen("ACCOUNT.PURGE."));

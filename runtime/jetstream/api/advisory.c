@@ -16,7 +16,7 @@ slice js_id(const struct js_api_sink *sink, char id[JS_ID_LEN])
     return slice_make(id, JS_ID_LEN);
 }
 
-/* An advisory that somebody waits for. */
+/* An advisory that is being built. */
 struct advisory {
     const struct js_api *api;
     slice account;
@@ -25,7 +25,8 @@ struct advisory {
     struct codec_json_writer w;
 };
 
-/* false: nobody listens to PREFIX event [. stream]. Else the document is open behind `timestamp`. */
+/* Starts an advisory on PREFIX event [. stream] and writes its members up to `timestamp`. Returns false if
+ * the subject has no subscriber or an allocation fails. */
 static bool begin_any(struct advisory *a, const struct js_api *api, slice account, const char *event,
                       slice stream, const char *type, int64_t now)
 {
@@ -52,7 +53,7 @@ static bool begin_any(struct advisory *a, const struct js_api *api, slice accoun
     return true;
 }
 
-/* The same up to `stream`. */
+/* Like begin_any, and also writes the member `stream`. */
 static bool begin(struct advisory *a, const struct js_api *api, slice account, const char *event,
                   slice stream, const char *type, int64_t now)
 {

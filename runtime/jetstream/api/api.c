@@ -44,9 +44,9 @@ size_t js_api_inflight(const struct js_api *api)
     return api->inflight;
 }
 
-/* ------------------------------------------------------------------------------------------------- in */
+/* ---- incoming requests ---- */
 
-/* The n-th token from 1; empty when there is none. */
+/* Returns the subject's n-th token, counted from 1, or an empty slice if there is none. */
 static slice token_at(slice subject, unsigned n)
 {
     slice token = SLICE_EMPTY;
@@ -55,7 +55,7 @@ static slice token_at(slice subject, unsigned n)
     return n == 0 ? token : SLICE_EMPTY;
 }
 
-/* Names, lists and infos. */
+/* Returns whether the endpoint only returns names, lists or infos. */
 static bool is_read_only(const struct route *r)
 {
     return r->finish == NULL || r->gather != NULL || r->asked == JS_SCOPE_STREAM_INFO ||
@@ -77,8 +77,8 @@ static size_t *inflight_of(struct js_api *api, slice account, const struct route
     return &api->by_account[hash_bytes(account, 0) % API_SHARES][is_read_only(r)];
 }
 
-/* When others have used up the limit, an account still gets its share of it. So less than twice the limit can
- * be in flight. */
+/* Returns whether another request may be in flight. When other accounts have used up the limit, an account
+ * still gets its share of it, so the total stays below twice the limit. */
 static bool has_room(struct js_api *api, slice account, const struct route *r)
 {
     size_t limit = is_read_only(r) ? api->options.max_info_inflight : api->options.max_inflight;
@@ -119,7 +119,8 @@ struct js_call *call_new(struct js_api *api, const struct route *route, const st
     return call;
 }
 
-/* Too many wait already: this one is lost, and the system account hears of it, once a second. */
+/* Counts a dropped request. At most once a second, logs a warning and publishes an advisory in the system
+ * account. */
 static void lose(struct js_api *api, int64_t now)
 {
     char line[96];
@@ -155,7 +156,7 @@ void js_api_refuse(struct js_api *api, const struct js_api_request *r, enum js_e
     call_refuse(call);
 }
 
-/* ---------------------------------------------------------------------------------- among other servers */
+/* ---- choosing the server that replies ---- */
 
 static void delay(struct js_call *call)
 {
@@ -218,14 +219,14 @@ void js_api_reply_applied(struct js_api *api, const struct js_api_request *r, sl
     const struct meta_stream *s = call_stream(call);
     const struct meta_consumer *c = call_consumer(call);
     call->told = true;
-    call->verdict = META_SAME; /* nothing is to be taken back */
+    call->verdict = META_SAME; /* This call has no change to undo. */
     call->serial = c != NULL ? c->serial : s != NULL ? s->serial : 0;
     route->finish(call, answer);
 }
 
-/* --------------------------------------------------------------------------------- what a call knows */
+/* ---- the account, stream and consumer of a call ---- */
 
-/* What is no number is more than we know. */
+/* A level that is not a number counts as too high. */
 bool js_api_level_too_high(slice hdr)
 {
     slice value;
@@ -341,7 +342,7 @@ void call_run(struct js_call *call)
 {
     const struct js_api_sink *sink = &call->api->options.sink;
     if (call->route->gather == NULL) {
-        sink->run(sink->ctx, call->tasks); /* which may end the call */
+        sink->run(sink->ctx, call->tasks); /* The sink may end the call before it returns. */
         return;
     }
     call->waiting = call->task_count + 1;
@@ -409,7 +410,7 @@ void js_api_done(struct js_task *task, const struct js_task_result *answer, int6
         call->route->finish(call, NULL);
 }
 
-/* ------------------------------------------------------------------------------------------------ out */
+/* ---- replies ---- */
 
 void call_drop(struct js_call *call)
 {
@@ -443,7 +444,7 @@ void call_drop(struct js_call *call)
     free(call);
 }
 
-/* Publish the answer, perhaps with the identity of the stream. */
+/* Publishes the reply, with the header Nats-Stream-Identity or Midge-Stale if one applies. */
 static void reply(const struct js_call *call, slice document)
 {
     const struct js_api_sink *sink = &call->api->options.sink;
@@ -452,14 +453,14 @@ static void reply(const struct js_call *call, slice document)
     if (call->identified)
         codec_headers_set(&hdr, SLICE_EMPTY, SLICE_LIT("Nats-Stream-Identity"),
                           slice_make(call->identity, sizeof(call->identity)));
-    else if (call->stale) /* only infos are, and they carry no identity */
+    else if (call->stale) /* Only infos can be stale, and they carry no identity. */
         codec_headers_set(&hdr, SLICE_EMPTY, SLICE_LIT("Midge-Stale"), SLICE_LIT("true"));
     if (call->r.reply.len > 0)
         sink->send(sink->ctx, call->r.reply_in.len > 0 ? call->r.reply_in : call->r.account, call->r.reply,
                    codec_out_slice(&hdr), document, call->r.account);
 }
 
-/* Send the answer, count it, tell who listens, and end. */
+/* Sends the reply, counts it in the account's statistics, publishes the audit advisory, and ends the call. */
 static void send(struct js_call *call, struct codec_out *out, bool error)
 {
     struct meta_account *a = call_account(call);
@@ -471,7 +472,8 @@ static void send(struct js_call *call, struct codec_out *out, bool error)
         }
         if (!call->unaudited)
             advise_audit(call, codec_out_slice(out));
-    } else if (is_read_only(call->route) || error) { /* An error would be false for a change that was made. */
+    } else if (is_read_only(call->route) ||
+               error) { /* A successful change gets no reply here, because an error would be untrue. */
         reply(
             call,
             SLICE_LIT(
@@ -486,7 +488,8 @@ void call_reply(struct js_call *call, struct codec_out *out)
     send(call, out, false);
 }
 
-/* Returns a sentence about an error that only an operator can end, or NULL. */
+/* Returns a description of the limit that causes this error, or NULL if the error is not one that an operator
+ * must resolve. */
 static const char *limit_behind(enum js_error error)
 {
     switch (error) {

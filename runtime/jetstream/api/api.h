@@ -13,7 +13,9 @@
  * stream or consumer. The owner removes a domain's prefix from the subject.
  *
  * The engine has no I/O and belongs to the API loop. Of its functions, the sink may call only js_api_done.
- * Times are nanoseconds of the Unix epoch. */
+ * Times are nanoseconds of the Unix epoch.
+ *
+ * Tests: test_js_api, test_js_calls, test_js_requests */
 #ifndef JETSTREAM_API_H
 #define JETSTREAM_API_H
 
@@ -205,7 +207,8 @@ struct js_api_sink {
     /* Stores the names of at most `most` of the account's stored streams that could not be recovered, and
      * returns their number. May be NULL. */
     size_t (*failed_streams)(void *ctx, slice account, slice *names, size_t most);
-    /* Returns true if the stream is one of those, and nothing is about to open it. May be NULL. */
+    /* Returns true if the stored stream could not be recovered and nothing is about to open it. May be
+     * NULL. */
     bool (*has_failed)(void *ctx, slice account, slice stream);
 };
 
@@ -263,7 +266,8 @@ bool js_api_is_change(slice subject, bool of_system, slice *stream);
 /* Handles a request. It ignores unknown subjects, and drops the request if too many are unfinished or an
  * allocation fails. */
 void js_api_request(struct js_api *, const struct js_api_request *, int64_t now);
-/* Replies to a request with an error instead. It ignores and drops the same requests. */
+/* Replies to a request with the given error without handling it. It ignores and drops the same requests as
+ * js_api_request. */
 void js_api_refuse(struct js_api *, const struct js_api_request *, enum js_error, int64_t now);
 /* Replies to a request that the meta leader has decided and this server has carried out. The reply is
  * built from the given result. `consumer` names the consumer if

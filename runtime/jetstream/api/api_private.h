@@ -18,8 +18,9 @@ struct js_api {
     struct js_api_options options;
     struct js_call *calls; /* the unfinished calls */
     size_t inflight;
-    size_t info_inflight;             /* how many of them are names, lists and infos */
-    size_t by_account[API_SHARES][2]; /* the same for each account: changes, and names, lists and infos */
+    size_t info_inflight; /* The number of unfinished calls that request names, lists or infos. */
+    /* The unfinished calls by account hash: [0] counts changes, [1] names, lists and infos. */
+    size_t by_account[API_SHARES][2];
     /* The calls that wait to send their error, oldest first. From `undated` on they have no `due` yet. */
     struct js_call *delayed, *last_delayed, *undated;
     size_t lost; /* requests dropped since the last warning, at time `told` */
@@ -33,7 +34,8 @@ struct route {
     /* JSON fields that the Go server includes even in an error reply. */
     const char *zeros;
     enum js_request_scope asked;
-    uint8_t stream_at; /* the subject's token that names it, from 1; 0: none */
+    /* The position of the stream's name among the subject's tokens, counted from 1, or 0 if it has none. */
+    uint8_t stream_at;
     uint8_t consumer_at;
     /* Validates the request, and either ends the call or runs its tasks. */
     void (*start)(struct js_call *);
@@ -80,7 +82,7 @@ struct js_call {
     bool unaudited;               /* the call is neither counted nor audited */
     bool stale;                   /* see js_task_result.stale */
     size_t *inflight;             /* its account's count in by_account */
-    struct js_call *next_delayed; /* while it waits for `due` to send its error, not for tasks */
+    struct js_call *next_delayed; /* The next call in the queue of delayed error replies. */
     int64_t due;                  /* monotonic; 0: js_api_tick has not set it yet */
     uint8_t bytes[];              /* copies of the request's slices */
 };

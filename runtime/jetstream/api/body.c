@@ -29,7 +29,8 @@ bool js_body_is_json(slice data)
     return i < data.len && (data.ptr[i] == '{' || data.ptr[i] == '[');
 }
 
-/* A lenient server takes what a strict one refuses, if it can make anything of it, and tells its log. */
+/* Logs the error of the strict parse, and parses the body again, ignoring unknown fields. Returns whether
+ * that succeeded. */
 static bool read_lenient(struct js_call *call, const struct codec_json_table *table, void *into)
 {
     const struct js_api_sink *sink = &call->api->options.sink;

@@ -11,7 +11,7 @@ struct peer_body {
 
 static const struct codec_json_field peer_rows[] = {FIELD(struct peer_body, peer, CODEC_JSON_T_STRING, KEEP)};
 #define PEER_TABLE(name) CODEC_JSON_TABLE("server.JSApi" name "PeerRequest", struct peer_body, peer_rows)
-/* [of a consumer][wait]: they differ in what errors call them. */
+/* Indexed by [is for a consumer][evacuates]. The tables differ only in the type name that errors show. */
 static const struct codec_json_table peer_tables[2][2] = {
     {PEER_TABLE("StreamRemove"), PEER_TABLE("StreamEvacuate")},
     {PEER_TABLE("ConsumerRemove"), PEER_TABLE("ConsumerEvacuate")},
@@ -28,7 +28,7 @@ static const struct codec_json_field step_down_rows[] = {
 static const struct codec_json_table step_down_table =
     CODEC_JSON_TABLE("server.JSApiLeaderStepdownRequest", struct step_down_body, step_down_rows);
 
-/* false: the call has ended. */
+/* Checks that this server is clustered and admits the call. Returns false if it has ended the call. */
 static bool begin(struct js_call *call)
 {
     if (!call->api->options.clustered) {
@@ -118,7 +118,7 @@ void finish_cluster_call(struct js_call *call, const struct js_task_result *answ
         reply_success(call);
 }
 
-/* ---- for lists of another server ---- */
+/* ---- infos for a list that another server assembles ---- */
 
 static void finish_describe_stream(struct js_call *call, const struct js_task_result *answer)
 {
@@ -152,7 +152,7 @@ void js_api_describe(struct js_api *api, const struct js_api_request *r, slice s
     static const struct route of_stream = {.type = "", .zeros = "", .finish = finish_describe_stream},
                               of_consumer = {.type = "", .zeros = "", .finish = finish_describe_consumer};
     struct js_api_request named = *r;
-    named.hdr = stream; /* kept with the other texts */
+    named.hdr = stream; /* The names use `hdr` and `data` so that call_new copies them. */
     named.data = consumer;
     struct js_call *call = call_new(api, consumer.len > 0 ? &of_consumer : &of_stream, &named, now);
     if (call == NULL)

@@ -47,8 +47,8 @@ static const struct codec_json_field create_rows[] = {
 static const struct codec_json_table create_table =
     CODEC_JSON_TABLE("server.CreateConsumerRequest", struct create_body, create_rows);
 
-/* The subject says what it is to be called, and perhaps what it filters: the body must agree. Its name, where
- * the subject has one, is the subject's. */
+/* Checks that the body agrees with the stream, the consumer name and the optional filter in the subject. If
+ * the subject has a consumer name, the configuration takes that name. */
 static enum js_error check_subject(const struct js_call *call, struct create_body *b)
 {
     struct consumer_config *c = &b->config;
@@ -76,8 +76,9 @@ static enum js_error check_subject(const struct js_call *call, struct create_bod
 
 /* ------------------------------------------------------------------------------------ mirrors and sources */
 
-/* Other streams fill themselves through a consumer that they ask for with `direct` and `sourcing`. Where
- * messages wait for acks it has to be a durable one; elsewhere each attempt gets a name of its own. */
+/* Adapts the consumer that a mirror or source requests with `direct` and `sourcing`. On a stream with limits
+ * retention, each request gets a unique name. With other retention, messages wait for acks, so the consumer
+ * becomes durable. */
 static void adapt_sourcing(const struct js_call *call, const struct meta_stream *s, struct consumer_config *c,
                            char name[JS_NAME_MAX + 1 + NAME8])
 {
@@ -123,7 +124,8 @@ static bool check_identity(struct js_call *call, const struct meta_stream *s, co
 
 /* ---------------------------------------------------------------------------------------------- create */
 
-/* A durable consumer that fills a stream goes on where it is, whatever it is asked to begin with. */
+/* Keeps the start position of an existing durable consumer of a mirror or source, whatever start the request
+ * names. */
 static void keep_start(struct consumer_config *c, const struct consumer_config *old)
 {
     if (!c->sourcing || c->durable_name.len == 0)
@@ -134,7 +136,8 @@ static void keep_start(struct consumer_config *c, const struct consumer_config *
     c->has_opt_start_time = old->has_opt_start_time;
 }
 
-/* The name under which it will be known: its own or, when a client leaves that to the server, a new one. */
+/* Sets call->consumer to the configured name, or to a new random name if the client gave none. Returns false
+ * on allocation failure. */
 static bool settle_name(struct js_call *call, const struct meta_stream *s, const struct consumer_config *c)
 {
     const struct js_api_sink *sink = &call->api->options.sink;
@@ -148,7 +151,8 @@ static bool settle_name(struct js_call *call, const struct meta_stream *s, const
     return call->names != NULL || js_fail(&call->failure, JS_ERR_INSUFFICIENT_RESOURCES);
 }
 
-/* Give the task that makes or changes it, with a copy of its configuration. false without memory. */
+/* Runs the task that creates or changes the consumer, with a clone of its configuration. Returns false on
+ * allocation failure. */
 static bool run_with_config(struct js_call *call, enum js_task_kind kind, const struct meta_consumer *c)
 {
     struct consumer_config copy;
@@ -165,7 +169,7 @@ static bool run_with_config(struct js_call *call, enum js_task_kind kind, const 
     return true;
 }
 
-/* Take back what meta has decided. */
+/* Reverts the creation or change of the consumer in the catalog. */
 static void undo(struct js_call *call, struct meta_consumer *c)
 {
     if (c != NULL && call->verdict == META_CREATED)
@@ -174,7 +178,8 @@ static void undo(struct js_call *call, struct meta_consumer *c)
         meta_consumer_revert(c, call->revision, &call->old_consumer);
 }
 
-/* The permission for that subject was checked when the stream got it. */
+/* Returns whether the consumer uses its stream's dead letter subject. The permission for that subject was
+ * checked when the stream was configured with it. */
 static bool uses_streams_subject(const struct consumer_config *c, const struct stream_config *s)
 {
     slice to = js_metadata_get(&s->metadata, "midge.dead_letter");
@@ -232,8 +237,9 @@ static enum meta_verdict decide(struct js_call *call, struct meta_stream *s, con
     return v;
 }
 
-/* In a cluster those that fill other streams are made by the leader of the stream, for himself; unless
- * messages wait for their acks, since then they have to survive him. */
+/* Returns which leader handles the create. The stream's leader creates a direct consumer locally. The meta
+ * leader handles all others, including a sourcing consumer on a stream whose messages wait for acks, because
+ * it must survive a leader change. */
 static enum js_request_scope create_scope(const struct js_call *call, const struct consumer_config *c)
 {
     const struct meta_stream *s = call_stream(call);

@@ -20,18 +20,18 @@ static const struct codec_json_table names_table =
     CODEC_JSON_TABLE("server.JSApiStreamNamesRequest", struct page_body, page_rows);
 static const struct codec_json_table list_table =
     CODEC_JSON_TABLE("server.JSApiStreamListRequest", struct page_body, page_rows);
-/* Consumers have no subject to ask by. */
+/* A request for consumers has only `offset`, and no subject filter. */
 static const struct codec_json_table consumers_table = {"server.JSApiConsumersRequest", page_rows, 1,
                                                         sizeof(struct page_body)};
 
-/* What is on a page. */
+/* The streams or consumers on one page of a reply. */
 struct page {
     const struct page_body *body;
     const struct named *items[NAMES_LIMIT];
     size_t count;
 };
 
-/* false: the call has ended. */
+/* Parses the paging request into `p`. Returns false if it has ended the call. */
 static bool read_page(struct js_call *call, const struct codec_json_table *table, struct page *p)
 {
     static const struct page_body first = {.offset = 0};
@@ -40,7 +40,7 @@ static bool read_page(struct js_call *call, const struct codec_json_table *table
     return p->body != NULL;
 }
 
-/* One more that is there: is it on the page? */
+/* Counts a matching item in the total, and adds it to the page if it lies within the offset and the limit. */
 static void count_in(struct js_call *call, struct page *p, const struct named *item, size_t limit)
 {
     uint64_t offset = p->body->offset > 0 ? (uint64_t)p->body->offset : 0;
@@ -185,8 +185,8 @@ void start_stream_names(struct js_call *call)
         call_fail(call, JS_ERR_INSUFFICIENT_RESOURCES);
 }
 
-/* A stream that can not run here has names of consumers all the same. One that nobody knows is an error, but
- * `unless`: then *s is NULL. false: the call has ended. */
+/* Admits the call, parses the paging request and finds the stream, which may be offline. An unknown stream is
+ * an error, except with `unless`, which leaves `*s` NULL. Returns false if it has ended the call. */
 static bool consumers_of(struct js_call *call, struct page *p, bool unless, const struct meta_stream **s)
 {
     if (call_admit(call) == NULL || !read_page(call, &consumers_table, p))
@@ -216,7 +216,8 @@ static const char *why_offline(const struct named *item, enum js_task_kind kind)
                                   : ((const struct meta_consumer *)item->value)->offline;
 }
 
-/* Ask each on the page about itself. The names are copied: what bears them may go before it answers. */
+/* Runs an info task for each item on the page. The names are copied, because a stream or consumer may be
+ * deleted before its task completes. */
 static void run_info_tasks(struct js_call *call, const struct page *p, enum js_task_kind kind)
 {
     size_t room = 0, n = 0;
@@ -309,7 +310,7 @@ void start_stream_list(struct js_call *call)
     run_info_tasks(call, &p, JS_STREAM_INFO);
 }
 
-/* Whoever has gone since has no place in the list. */
+/* A stream that has been deleted meanwhile is left out of the list. */
 void gather_stream(struct js_call *call, size_t task, const struct js_task_result *answer)
 {
     if (answer->object.len > 0 || answer->failure != NULL)
@@ -338,7 +339,8 @@ void start_consumer_list(struct js_call *call)
 {
     struct page p;
     const struct meta_stream *s;
-    if (!consumers_of(call, &p, call->api->options.clustered, &s)) /* a cluster has an empty list for it */
+    /* In a cluster, an unknown stream has an empty list. */
+    if (!consumers_of(call, &p, call->api->options.clustered, &s))
         return;
     find_consumers(call, &p, s, LIST_LIMIT);
     run_info_tasks(call, &p, JS_CONSUMER_INFO);

@@ -2,7 +2,8 @@
 #include "jetstream/api/api_private.h"
 #include "jetstream/config/fields.h"
 
-/* What direct gets know, too; of that much is refused here. */
+/* The body of a message request. It has the same fields as a direct get, but this endpoint refuses
+ * batches. */
 struct get_body {
     void *memory;
     uint64_t seq;
@@ -34,7 +35,8 @@ static const struct codec_json_field get_rows[] = {
 static const struct codec_json_table get_table =
     CODEC_JSON_TABLE("server.JSApiMsgGetRequest", struct get_body, get_rows);
 
-/* By sequence, by time or by the last of a subject; the next of a subject goes with the first two. */
+/* Returns whether the request selects one message: by sequence, by time, or as the last of a subject.
+ * `next_by_subj` may stand alone or accompany a sequence or a time. */
 static bool makes_sense(const struct get_body *b)
 {
     bool last = b->last_by_subj.len > 0, next = b->next_by_subj.len > 0;
@@ -42,7 +44,7 @@ static bool makes_sense(const struct get_body *b)
     return b->batch <= 0 && b->max_bytes <= 0 && ways <= 1 && (ways == 1 || next) && !(last && next);
 }
 
-/* A request with a body; NULL: the call has ended. */
+/* Admits the call and parses its required body. Returns NULL if it has ended the call. */
 static const void *read_needed(struct js_call *call, const struct codec_json_table *table)
 {
     if (call_admit(call) == NULL)
@@ -94,7 +96,7 @@ void finish_msg_get(struct js_call *call, const struct js_task_result *answer)
     reply_end(call, &w);
 }
 
-/* A message as it stands in an answer. */
+/* A stored message in the form that a reply shows. */
 struct shown_message {
     slice subject;
     uint64_t seq;

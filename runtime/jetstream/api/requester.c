@@ -4,10 +4,11 @@
 
 #include <stdlib.h>
 
-/* Returns the memory that *info points into, for the caller to free; NULL when it cannot be read. */
+/* Parses the description into `*info`. Returns the memory that `*info` points into, which the caller frees,
+ * or NULL on failure. */
 static void *read_info(slice description, struct client_info *info)
 {
-    /* Enough for a list of empty strings, which grows most. */
+    /* This size suffices for the worst case, a list of empty strings. */
     size_t size = CLIENT_INFO_ROOM + 16 * description.len;
     void *memory = description.len == 0 ? NULL : malloc(size);
     if (memory == NULL)

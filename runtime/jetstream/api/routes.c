@@ -2,12 +2,12 @@
 #include "jetstream/api/api_private.h"
 #include <midge/subject.h>
 
-/* Members that stand in answers even when they are errors. */
+/* JSON members that appear even in error replies. */
 #define PAGED    "\"total\":0,\"offset\":0,\"limit\":0"
 #define UNPAUSED "\"paused\":false,\"pause_until\":\"0001-01-01T00:00:00Z\""
 
-/* Answered when its task is done; at once; when many tasks are done. The numbers are the tokens of stream and
- * consumer. */
+/* A TASK endpoint replies when its task is done, a NOW endpoint at once, and a LIST endpoint when all its
+ * tasks are done. `stream` and `consumer` are the positions of those names in the subject. */
 #define TASK(asked, pattern, type, zeros, stream, consumer, name)                                   \
     {                                                                                               \
         pattern, type, zeros, JS_SCOPE_##asked, stream, consumer, start_##name, finish_##name, NULL \
@@ -20,13 +20,13 @@
     {                                                                                       \
         pattern, type, zeros, JS_SCOPE_META, stream, 0, start_##name, finish_##name, gather \
     }
-/* Only a cluster can do that, only a cluster answers at all. */
+/* An endpoint that needs a cluster and replies only with success or an error. */
 #define CLUSTER(asked, pattern, type, stream, consumer, name)                                          \
     {                                                                                                  \
         pattern, type, "", JS_SCOPE_##asked, stream, consumer, start_##name, finish_cluster_call, NULL \
     }
-/* A stream of some account, by its name. A Go meta leader leaves the subject of a move in the assignment, and
- * the stream's leader then replies as to an update. */
+/* The endpoints that move a stream, whose account and name are in the subject. A Go meta leader leaves the
+ * subject of a move in the assignment, and the stream's leader then replies as to an update. */
 #define MOVES                                                                                  \
     {"ACCOUNT.STREAM.MOVE.*.*", "stream_update_response", "",  JS_SCOPE_SYSTEM, 7, 0,          \
      start_account_move,        finish_stream_update,     NULL},                               \
@@ -65,21 +65,21 @@ static const struct route routes[] = {
     CLUSTER(META, "STREAM.PEER.REMOVE.*", "stream_remove_peer_response", 6, 0, replace_peer),
     CLUSTER(META, "STREAM.PEER.EVACUATE.*", "stream_evacuate_peer_response", 6, 0, evacuate_peer),
     {"STREAM.CANCEL_MOVE.*", "stream_cancel_move_response", "", JS_SCOPE_META, 5, 0, start_cancel_move, finish_stream_update, NULL},
-    /* As with the info, each member of a group without a leader serves it. */
+    /* As with STREAM.INFO, each member of a group without a leader handles this request. */
     CLUSTER(STREAM_INFO, "STREAM.BEGIN_AGAIN.*", "stream_begin_again_response", 5, 0, begin_again),
     CLUSTER(STREAM, "STREAM.LEADER.STEPDOWN.*", "stream_leader_stepdown_response", 6, 0, step_down),
     CLUSTER(CONSUMER, "CONSUMER.LEADER.STEPDOWN.*.*", "consumer_leader_stepdown_response", 6, 7, step_down),
     CLUSTER(META, "CONSUMER.PEER.REMOVE.*.*", "consumer_remove_peer_response", 6, 7, replace_peer),
     CLUSTER(META, "CONSUMER.PEER.EVACUATE.*.*", "consumer_evacuate_peer_response", 6, 7, evacuate_peer),
-    MOVES, /* of the own account */
+    MOVES, /* These move a stream of the requester's own account. */
 };
 
-/* Of the system account, which has no JetStream of its own. */
+/* The endpoints of the system account, which has no JetStream of its own. */
 static const struct route system_routes[] = {
     TASK(SYSTEM, "ACCOUNT.PURGE.*", "account_purge_response", "", 0, 0, account_purge),
     MOVES,
     CLUSTER(SYSTEM, "META.LEADER.STEPDOWN", "meta_leader_stepdown_response", 0, 0, meta_step_down),
-    SILENT("META.RESCUE"), /* each server answers for itself: clustered_system.c */
+    SILENT("META.RESCUE"), /* Each server replies for itself, in clustered_system.c. */
     CLUSTER(SYSTEM, "SERVER.REMOVE", "meta_server_remove_response", 0, 0, server_remove),
     CLUSTER(SYSTEM, "SERVER.EVACUATE", "meta_server_evacuate_response", 0, 0, server_evacuate),
     SILENT("ACCOUNT.PURGE.*.>"),

@@ -93,7 +93,7 @@ static bool publisher_may_use(const struct delivery_publisher *p, struct account
            (p->permissions == NULL || json_allows_all(permissions_json(p->permissions), a, s));
 }
 
-/* ---- where the request enters ---- */
+/* ---- screening on the server that receives the request ---- */
 
 /* Returns what follows "$JS.API." or "$JS.<domain>.API.", or nothing. */
 static slice api_call(slice subject)
@@ -130,8 +130,8 @@ static slice checked_before(const struct origin *from, const struct message *m)
                : SLICE_EMPTY;
 }
 
-/* Publishes the request with our headers first, where they hide any of the same names. Without memory nobody
- * gets it. */
+/* Publishes the request with this server's headers first, where they hide any of the same names. Returns the
+ * number of receivers. On allocation failure it publishes nothing. */
 static uint32_t pass_on(struct delivery *d, struct origin *from, struct account *a, const struct message *m,
                         slice checked, bool needs_midge)
 {
@@ -174,7 +174,8 @@ static const struct codec_json_field stream_rows[] = {
 static const struct codec_json_table stream_table =
     CODEC_JSON_TABLE("server.StreamConfigRequest", struct stream_body, stream_rows);
 
-/* `c` has the request's settings, or is NULL if it names none. */
+/* Screens a request with consumer settings, and returns whether it has published the request itself. `c` has
+ * the request's settings, or is NULL if it names none. */
 static bool screen_settings(struct delivery *d, struct origin *from, struct account *a,
                             const struct message *m, const struct delivery_publisher *p,
                             const struct consumer_config *c, uint32_t *takers)
@@ -198,7 +199,7 @@ static bool screen_create(struct delivery *d, struct origin *from, struct accoun
                           const struct delivery_publisher *p, uint32_t *takers)
 {
     struct create_body body = {.memory = NULL};
-    struct js_failure ignored; /* the API replies with that */
+    struct js_failure ignored; /* The API engine reports a parse error later. */
     bool named = may_name_settings(m->data) &&
                  js_document_read(&create_table, &body, m->data, false, &ignored) &&
                  consumer_settings_named(&body.config);
@@ -214,7 +215,8 @@ static bool screen_stream(struct delivery *d, struct origin *from, struct accoun
     struct js_failure ignored;
     struct codec_json_pair room[CONSUMER_SETTINGS];
     if (may_name_settings(m->data))
-        (void)js_document_read(&stream_table, &body, m->data, false, &ignored); /* it stays empty then */
+        /* After a parse error `body` stays empty. */
+        (void)js_document_read(&stream_table, &body, m->data, false, &ignored);
     const struct consumer_config c =
         consumer_settings_of_stream(&(struct stream_config){.metadata = body.metadata}, room);
     bool screened = screen_settings(d, from, a, m, p, c.metadata.count > 0 ? &c : NULL, takers);
@@ -244,7 +246,8 @@ static const struct codec_json_field redrive_rows[] = {
 static const struct codec_json_table redrive_table =
     CODEC_JSON_TABLE("server.ConsumerRedriveRequest", struct redrive_body, redrive_rows);
 
-/* `prefix` is that of the redrive request, and applies if the body names no domain. */
+/* Returns whether the publisher may call `endpoint` for the stream that the redrive names. `prefix` is the
+ * API prefix of the redrive request, and applies if the body names no domain. */
 static bool may_call(struct account *a, slice prefix, const char *endpoint, const struct redrive_body *b,
                      const struct delivery_publisher *p)
 {
@@ -370,7 +373,7 @@ bool js_screen(struct delivery *d, struct origin *from, struct account *a, const
     return true;
 }
 
-/* ---- where it is carried out ---- */
+/* ---- checks on the server that handles the request ---- */
 
 static bool refuse(struct js_failure *f, slice to, slice checked)
 {

@@ -1,8 +1,8 @@
 /* screen.h: checks of JetStream API requests that only the server with the publisher's connection can make.
  *
- * Whoever creates a consumer with midge.dead_letter must be allowed to publish to that subject. Only the
- * server that has the client, or a leaf connection on the way, knows those permissions. So every midge server
- * screens what enters it, with or without JetStream, and records the result in the header
+ * A client that creates a consumer with midge.dead_letter must be allowed to publish to that subject. Only
+ * the server that has the client, or a leaf connection on the way, knows those permissions. So every midge
+ * server screens what enters it, with or without JetStream, and records the result in the header
  * CLIENT_INFO_CHECKED. The result reaches the API in the description of the requester, which no publisher can
  * write. A request that was not screened (it entered at a Go server, crossed an import, or was published by a
  * stream) has none there.
@@ -34,8 +34,8 @@ struct delivery_publisher;
 struct message;
 struct origin;
 
-/* Implements delivery_host.screen. If the message is such a request, it publishes a copy with the result,
- * sets *takers to the number of its receivers, and returns true. Otherwise it returns false, and the
+/* Implements delivery_host.screen. If the message is such a request, it publishes a clone that carries the
+ * result, sets *takers to the number of its receivers, and returns true. Otherwise it returns false, and the
  * caller publishes the message. */
 bool js_screen(struct delivery *, struct origin *, struct account *, const struct message *,
                const struct delivery_publisher *, uint32_t *takers);

@@ -12,16 +12,17 @@
 
 #include <midge/subject.h>
 
-enum { SUBJECTS_LIMIT = 100000 }; /* that one info lists */
+enum { SUBJECTS_LIMIT = 100000 }; /* The maximum number of subjects in one info reply. */
 
-/* The stream that this call is about, unless it has gone meanwhile. */
+/* Returns the call's stream, or NULL if it has been deleted or recreated meanwhile. */
 static struct meta_stream *same_stream(const struct js_call *call)
 {
     struct meta_stream *s = call_stream(call);
     return s != NULL && s->serial == call->serial ? s : NULL;
 }
 
-/* Give the task that makes or changes it, with a copy of its configuration. false without memory. */
+/* Runs the task that creates or changes the stream, with a clone of its configuration. Returns false on
+ * allocation failure. */
 static bool run_with_config(struct js_call *call, enum js_task_kind kind, const struct meta_stream *s)
 {
     struct stream_config copy;
@@ -138,7 +139,7 @@ void start_stream_update(struct js_call *call)
     struct stream_document *d = a == NULL ? NULL : js_body_read(call, &stream_request_table, true);
     if (d == NULL)
         return;
-    /* What makes no sense at all is told first. */
+    /* An invalid configuration is reported before a name mismatch or a missing stream. */
     const struct stream_rules rules = meta_stream_rules(a, &d->config, d->pedantic);
     if (!keep_pinned(call, &d->config) || !stream_config_check(&d->config, &rules, &call->failure)) {
         call_refuse(call);
@@ -197,7 +198,7 @@ void start_stream_delete(struct js_call *call)
         call_run_one(call, JS_STREAM_DELETE); /* an earlier delete may not be committed yet */
         return;
     }
-    struct meta_stream *s = call_stream(call); /* also one that can not run here */
+    struct meta_stream *s = call_stream(call); /* An offline stream can be deleted too. */
     if (s == NULL) {
         call_fail(call, JS_ERR_STREAM_NOT_FOUND);
         return;

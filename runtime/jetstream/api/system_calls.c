@@ -19,7 +19,7 @@ static const struct codec_json_table remove_table =
 static const struct codec_json_table evacuate_table =
     CODEC_JSON_TABLE("server.JSApiMetaServerEvacuateRequest", struct server_body, server_rows);
 
-/* One server alone says nothing to that. */
+/* Returns whether to handle the request. A server without a cluster drops it without a reply. */
 static bool begin(struct js_call *call)
 {
     if (call->api->options.clustered)
@@ -86,7 +86,8 @@ static const struct codec_json_field move_rows[] = {
 static const struct codec_json_table move_table =
     CODEC_JSON_TABLE("server.JSApiMetaServerStreamMoveRequest", struct move_body, move_rows);
 
-/* $JS.API.ACCOUNT.STREAM.MOVE.<account>.<stream>: of another account only operators may say something. */
+/* Reads the account from a subject such as $JS.API.ACCOUNT.STREAM.MOVE.<account>.<stream>. Only the system
+ * account may name another account. Returns false if it has ended the call. */
 static bool begin_for(struct js_call *call, const char *before, slice *account)
 {
     slice rest = slice_from(call->r.subject, JS_API_PREFIX.len + strlen(before));

@@ -101,8 +101,8 @@ void js_api_snapshot_ended(struct js_api *api, const struct js_transfer *t, cons
  */
 
 struct restore_body {
-    struct stream_config config; /* first: the memory of all is its */
-    slice state;                 /* what the backup says of itself counts */
+    struct stream_config config; /* It must be first, because its `memory` owns the whole parsed body. */
+    slice state;                 /* This is ignored. The state inside the backup is used instead. */
 };
 
 static const struct codec_json_field restore_rows[] = {
@@ -123,7 +123,8 @@ static void drop_failed_stream(const struct js_call *call, struct meta_account *
         meta_stream_drop(s);
 }
 
-/* The stream is not there yet, but nobody else may have its name. */
+/* Reserves the stream's name with a hidden catalog entry until the restore ends. Returns NULL with
+ * call->failure set if that fails. */
 static struct meta_stream *reserve(struct js_call *call, struct meta_account *a, struct stream_config *c)
 {
     struct meta_stream *s = NULL;

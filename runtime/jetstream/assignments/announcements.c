@@ -35,7 +35,8 @@ void announcements_note(struct announcements *all, slice body, int64_t now)
 
 bool announcements_have_stream(const struct announcements *all, slice account, slice stream, int64_t now)
 {
-    char entry[1 + ADOPT_ENTRY_MAX] = ""; /* begins with the NUL byte of the entry before */
+    /* The search pattern begins with the NUL byte that ends the preceding entry. */
+    char entry[1 + ADOPT_ENTRY_MAX] = "";
     size_t len = 0;
     for (size_t i = 0; i < ANNOUNCEMENTS_MAX; i++) {
         slice body = body_of(now, &all->latest[i]);

@@ -12,7 +12,7 @@
 #define ANNOUNCEMENT_MAX  ((size_t)512 << 10) /* bytes, after which a server adds no further stream */
 #define ANNOUNCEMENTS_MAX 32
 
-/* Zeroed at first. */
+/* The latest announcement of each server. A zeroed struct is empty. */
 struct announcements {
     struct announcement {
         struct byte_buf body;
@@ -24,7 +24,7 @@ struct announcements {
 void announcements_note(struct announcements *, slice body, int64_t now);
 /* Returns whether a server has announced that it brings this stream. */
 bool announcements_have_stream(const struct announcements *, slice account, slice stream, int64_t now);
-/* Returns whether the server of that name has announced what it brings. */
+/* Returns whether the server of that name has an unexpired announcement. */
 bool announcements_have_server(const struct announcements *, slice server, int64_t now);
 void announcements_free(struct announcements *);
 

@@ -14,7 +14,7 @@ static size_t count_online(const struct api_view *s, const struct asset_group *g
     return online;
 }
 
-/* What the leader of the cluster knows. */
+/* Returns the disposition of a request that the meta leader handles. */
 static enum js_disposition meta_disposition(const struct api_view *s, struct js_failure *f)
 {
     if (s->leader)
@@ -22,7 +22,8 @@ static enum js_disposition meta_disposition(const struct api_view *s, struct js_
     return s->leaderless ? refuse_leaderless(f, JS_REFUSE) : JS_HANDLE_ELSEWHERE;
 }
 
-/* One that the table has. Questions are answered in more cases than orders are carried out. */
+/* A stream or consumer in the assignment table. `question` marks an info request, which gets a reply in more
+ * cases than a change. */
 struct asset {
     const struct asset_stream *stream;
     const struct asset_consumer *consumer; /* NULL: it is the stream */
@@ -47,8 +48,8 @@ static enum js_disposition asset_disposition(const struct api_view *s, const str
     }
     if (part == API_LEADS)
         return JS_HANDLE_HERE;
-    /* A group with a quorum online needs no meta leader, and may have a leader that this server has not
-     * heard. */
+    /* A group with a quorum online needs no meta leader, and may have a leader that this server does not know
+     * of yet. */
     bool may_be_led = !a->question && count_online(s, a->group) > a->group->peers.count / 2;
     if (part == API_LEADERLESS && a->question && a->consumer == NULL)
         return JS_HANDLE_HERE; /* Its members still know the stream's state. */
@@ -78,7 +79,7 @@ enum js_disposition api_responder(const struct api_view *s, enum js_request_scop
         a.stopped = a.consumer != NULL ? a.consumer->stopped : in->stopped;
         return asset_disposition(s, &a, f);
     }
-    if (s->leader) /* who says that it is not there */
+    if (s->leader) /* The meta leader replies that the stream or consumer does not exist. */
         return JS_HANDLE_HERE;
     /* This server's table may be behind, so the asset's leader gets the time to reply first. */
     return s->leaderless ? refuse_leaderless(f, JS_REFUSE_LATER) : JS_HANDLE_ELSEWHERE;

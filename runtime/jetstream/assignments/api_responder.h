@@ -5,7 +5,9 @@
  * about that. If a group has no leader, the other servers reply with an error, so that the client does not
  * wait for its timeout. They do not refuse a change that the leader of a stream or consumer can carry out.
  *
- * The function is pure. It runs on the thread that owns the assignment table. */
+ * The function is pure. It runs on the thread that owns the assignment table.
+ *
+ * Tests: test_api_responder */
 #ifndef JETSTREAM_CLUSTER_API_RESPONDER_H
 #define JETSTREAM_CLUSTER_API_RESPONDER_H
 

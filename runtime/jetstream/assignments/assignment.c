@@ -114,8 +114,8 @@ static const struct codec_json_table consumer_table =
 
 /* ---- reading ---- */
 
-/* Why it can not run here: what its configuration has that we do not know, or asks for. *why is NULL when it
- * can; false without memory. */
+/* Checks whether this server can run the configuration. Sets `*why` to an allocated reason if it has unknown
+ * fields or requires a higher API level, otherwise to NULL. Returns false on allocation failure. */
 static bool check_supported(const struct js_failure *strict, const struct codec_json_map *metadata,
                             char **why)
 {
@@ -150,7 +150,8 @@ static bool read_stream_config(struct stream_assignment *a, struct js_failure *w
              ? !js_fail(why, strict.error)
              : !stream_config_read(a->stream, false, &a->config, why)))
         return false;
-    if (a->config.has_mirror) /* older servers wrote one that means nothing */
+    /* Older servers wrote a duplicate window for mirrors, where it has no meaning. */
+    if (a->config.has_mirror)
         a->config.duplicate_window = 0;
     return (a->config.name.len > 0 ||
             js_fail_text(why, JS_ERR_INVALID_JSON, "%s", "stream without a name")) &&
@@ -280,7 +281,7 @@ static void fail(struct codec_out *out)
     out->len = out->cap + 1;
 }
 
-/* The document and its line feed. */
+/* Writes the JSON document, followed by a line feed. */
 static void write_line(struct codec_out *out, const struct codec_json_table *table, const void *document)
 {
     struct codec_json_writer w = codec_json_writer_on(out);
@@ -305,7 +306,7 @@ void stream_assignment_write(struct codec_out *out, enum meta_op op, const struc
     free(config.ptr);
 }
 
-/* What was written behind `from` as an S2 stream in its place. */
+/* Appends the JSON to `out`, compressed as an S2 stream. */
 static void compress_entry(struct codec_out *out, slice json)
 {
     size_t room = s2_stream_bound(S2_FAST, json.len);
@@ -324,7 +325,8 @@ size_t consumer_assignment_write(struct codec_out *out, enum meta_op op, const s
     struct consumer_assignment shown = *a;
     struct codec_out config = js_out(), json = js_out();
     hide_secrets(&shown.client);
-    if (op != META_ASSIGN_CONSUMER_COMPRESSED) /* later it is somewhere else by far */
+    /* Only the compressed entry carries the initial state, which is outdated by the time of a later entry. */
+    if (op != META_ASSIGN_CONSUMER_COMPRESSED)
         shown.state = SLICE_EMPTY;
     if (a->consumer.len == 0) {
         struct codec_json_writer w = codec_json_writer_on(&config);
@@ -351,7 +353,8 @@ size_t consumer_assignment_write(struct codec_out *out, enum meta_op op, const s
 /* The block states its own length. This limit is room for about a million assignments. */
 #define SNAPSHOT_JSON_MAX ((size_t)1 << 30)
 
-/* Of the client only what tells whose it is, and where. */
+/* Opens an assignment's object with `client` and `created`. Of the client it keeps only the account, the
+ * service and the cluster. */
 static void put_head(struct codec_json_writer *w, const struct client_info *client, struct js_time created)
 {
     const struct client_info shown = {
@@ -398,7 +401,8 @@ void meta_snapshot_consumer(struct meta_snapshot *s, const struct consumer_assig
     codec_json_key(&s->w, SLICE_LIT("consumer"));
     codec_json_raw(&s->w, a->consumer);
     put_group(&s->w, &a->group, a->has_group);
-    if (a->state.len > 0) { /* A replica that lacked it could lead, and start like a new consumer. */
+    /* A replica without the initial state could become the leader, and start like a new consumer. */
+    if (a->state.len > 0) {
         codec_json_key(&s->w, SLICE_LIT("state"));
         codec_json_raw(&s->w, a->state);
     }
@@ -434,7 +438,7 @@ bool meta_snapshot_end(struct meta_snapshot *s, uint8_t **block, size_t *len)
     return ok;
 }
 
-/* Each element of the array `json`; null is an empty one. */
+/* Calls `take` for each element of the array `json`. A null counts as an empty array. */
 static bool each(slice json, bool (*take)(void *ctx, slice element, struct js_failure *), void *ctx,
                  struct js_failure *why)
 {
@@ -458,11 +462,13 @@ static bool each(slice json, bool (*take)(void *ctx, slice element, struct js_fa
 
 struct reading {
     const struct meta_snapshot_reader *to;
-    uint8_t stream[JS_NAME_MAX]; /* the name of the present one, which is not ours any more */
+    /* A copy of the current stream's name, because the callback has taken ownership of its assignment. */
+    uint8_t stream[JS_NAME_MAX];
     size_t stream_len;
 };
 
-/* Take its stream's name for its own: that one may go earlier. */
+/* Gives the consumer's assignment its own copy of the stream's name, because the stream's assignment may be
+ * freed first. */
 static bool name_stream(struct consumer_assignment *a, slice stream, struct js_failure *why)
 {
     struct consumer_assignment own;
@@ -487,7 +493,8 @@ static bool take_consumer(void *ctx, slice json, struct js_failure *why)
     return r->to->consumer(r->to->ctx, a);
 }
 
-/* Without the text of its consumers, which may be long. */
+/* Copies the assignment into new memory without the JSON of its consumers, which may be long. The caller
+ * frees the old memory. */
 static bool slim(struct stream_assignment *a, struct js_failure *why)
 {
     struct stream_assignment own;

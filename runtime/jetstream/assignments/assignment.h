@@ -10,7 +10,9 @@
  *
  * A parsed assignment owns its memory, is reference counted, and does not change once it is in a table.
  * The count is not atomic, so one thread must own all references. The other functions may be called on any
- * thread. */
+ * thread.
+ *
+ * Tests: test_assignment */
 #ifndef JETSTREAM_CLUSTER_ASSIGNMENT_H
 #define JETSTREAM_CLUSTER_ASSIGNMENT_H
 
@@ -26,8 +28,8 @@ enum meta_op {
     META_UPDATE_STREAM = 11,
 };
 
-/* The limits of an entry's JSON before its compression, in bytes. The lower one holds while a member lacks
- * JS_PEER_LARGE_ENTRIES. */
+/* The limits of an entry's JSON before its compression, in bytes. The lower limit applies while a member
+ * lacks JS_PEER_LARGE_ENTRIES. */
 #define META_ENTRY_MAX       ((size_t)256 << 20)
 #define META_ENTRY_OLDER_MAX ((size_t)64 << 20)
 
@@ -75,7 +77,7 @@ struct asset_group {
      * has its volume's ID appended. Go servers and midge up to 0.3.0 drop it. */
     slice holder;
 };
-#define GROUP_HOLDER_LEN 16 /* with both IDs */
+#define GROUP_HOLDER_LEN 16 /* The length of `holder` with both the server's and the volume's ID. */
 
 struct stream_assignment {
     void *memory;

@@ -5,8 +5,8 @@
 struct plan {
     const struct converge_input *s;
     struct converge_step *step;
-    struct peer_set assigned, desired, members; /* `members`: of the raft group */
-    bool lingers; /* one that is not assigned any more is a member until others have its data */
+    struct peer_set assigned, desired, members; /* `members` are the voting members of the Raft group. */
+    bool lingers; /* A server that is no longer assigned stays a member until other servers have its data. */
 };
 
 static slice id_of(const struct converge_peer *p)
@@ -45,7 +45,7 @@ static bool same(const struct peer_set *a, const struct peer_set *b)
     return a->count == b->count && without(a, b).count == 0;
 }
 
-/* Always true: the step is found. */
+/* Sets the step. Always returns true, so that callers can return it to say that a step was chosen. */
 static bool take(struct plan *w, enum converge_act act, const char *type, const char *text)
 {
     w->step->act = act;
@@ -60,7 +60,7 @@ static bool take_peer(struct plan *w, enum converge_act act, slice peer, const c
     return take(w, act, "membership", text);
 }
 
-/* ---- who is worth most ---- */
+/* ---- ranking servers ---- */
 
 /* Ranks the leader first, then current members, then those whose server is online, then the other members.
  * Among equals the lag decides. */
@@ -91,7 +91,8 @@ static struct peer_set best(const struct converge_input *s, struct peer_set from
     return out;
 }
 
-/* Who goes first: the leader goes last, so that the lead changes once at the most. */
+/* Returns the lowest-ranked server, which is removed first. The leader comes last, so that leadership changes
+ * at most once. */
 static slice least(const struct converge_input *s, const struct peer_set *from)
 {
     slice low = from->count == 0 ? SLICE_EMPTY : from->ids[0];
@@ -102,7 +103,7 @@ static slice least(const struct converge_input *s, const struct peer_set *from)
     return low;
 }
 
-/* ---- who has the data ---- */
+/* ---- which servers have the data ---- */
 
 static bool has_data(const struct plan *w, const struct converge_peer *p)
 {
@@ -113,7 +114,8 @@ static bool has_data(const struct plan *w, const struct converge_peer *p)
                              : p->caught_up && !p->fetching && peer_set_has(s->holders, id_of(p));
 }
 
-/* A member of a consumer's group was let in with its state. */
+/* Returns the assigned members that have the data. Every member of a consumer's group counts, because it
+ * received the state before it was added. */
 static struct peer_set informed(const struct plan *w)
 {
     struct peer_set out = {0};
@@ -146,7 +148,8 @@ static bool introduce(struct plan *w)
            take(w, CONVERGE_REPORT, "meta", "recording leadership term with meta leader");
 }
 
-/* Most of the new servers have the data, and nobody of them is about to get it. */
+/* Returns whether `leaving` may be removed: a quorum of the target servers has the data. With `patient`, a
+ * live `leaving` also waits for every live target server. */
 static bool is_safe(const struct plan *w, slice leaving)
 {
     size_t ready = 0;
@@ -171,15 +174,15 @@ static bool can_commit_without(const struct plan *w, slice leaving)
     return voters >= (w->members.count - 1) / 2 + 1;
 }
 
-/* An operator has taken it out, and it is still there: if another one fails before its place is taken, what
- * only these two have would be lost. */
+/* Returns whether a live server that an operator has removed must stay a member until it is replaced.
+ * Otherwise the failure of a second server would lose the data that only these two have. */
 static bool is_needed(const struct plan *w, slice id)
 {
     return !slice_eq(id, w->s->self) && peer_set_has(w->s->meta, id) && find(w->s->view, id)->live &&
            (without(&w->desired, &w->members).count > 0 || !is_safe(w, id) || !can_commit_without(w, id));
 }
 
-/* Another one with the data. */
+/* Returns the best other target server that has the data and can take over leadership, or an empty slice. */
 static slice successor(const struct plan *w)
 {
     struct peer_set able = {0};
@@ -192,7 +195,8 @@ static slice successor(const struct plan *w)
     return first.count == 0 ? SLICE_EMPTY : first.ids[0];
 }
 
-/* Servers that left the assignment or the cluster: nobody waits for those that are silent. */
+/* Chooses a step that removes a member that has left the assignment or the cluster. An unresponsive member is
+ * removed without waiting. Returns whether it chose a step. */
 static bool expel(struct plan *w)
 {
     struct peer_set gone = {0};
@@ -211,11 +215,12 @@ static bool expel(struct plan *w)
     if (!slice_eq(id, w->s->self))
         return take_peer(w, CONVERGE_REMOVE, id, "removing evicted peer");
     slice next = successor(w);
-    w->lingers |= next.len == 0; /* it leads on, and lets others in */
+    /* Without a successor this server stays the leader and adds the new members. */
+    w->lingers |= next.len == 0;
     return next.len > 0 && take_peer(w, CONVERGE_STEP_DOWN, next, "stepping down, evicted from group");
 }
 
-/* Could the group go on if one more had to agree, who is silent? */
+/* Returns whether the live members would still be a quorum after an unresponsive member is added. */
 static bool can_carry(const struct plan *w)
 {
     size_t live = 0;
@@ -259,7 +264,8 @@ static bool choose_fewer(struct plan *w)
     return take(w, CONVERGE_REPORT, "meta", "selecting peers to scale down to");
 }
 
-/* A consumer can only go where its stream is. */
+/* Chooses the step that adds the target servers to the assignment. A consumer can only be assigned to servers
+ * of its stream. */
 static bool widen(struct plan *w)
 {
     struct peer_set more = without(&w->desired, &w->assigned), all = w->assigned;
@@ -284,7 +290,7 @@ static bool report_informed(struct plan *w)
     return take(w, CONVERGE_REPORT, "meta", "reporting membership to meta leader");
 }
 
-/* ---- who has to go ---- */
+/* ---- removing old members ---- */
 
 static bool let_go(struct plan *w)
 {
@@ -308,13 +314,13 @@ static bool let_go(struct plan *w)
         return take(w, CONVERGE_WAIT, "quorum", "waiting for quorum to remove peer");
     if (peer_set_has(&w->desired, w->s->self))
         return take_peer(w, CONVERGE_REMOVE, id, "removing peer");
-    slice next = successor(w); /* who stays removes the others */
+    slice next = successor(w); /* A leader that stays in the group removes the other members. */
     if (next.len == 0)
         return take(w, CONVERGE_WAIT, "membership", "waiting for a desired peer to step down to");
     return take_peer(w, CONVERGE_STEP_DOWN, next, "stepping down before removing ourselves");
 }
 
-/* ---- all of it ---- */
+/* ---- choosing and reporting the step ---- */
 
 bool converge_needed(const struct asset_group *g, size_t replicas)
 {

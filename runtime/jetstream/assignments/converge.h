@@ -6,7 +6,9 @@
  * meta leader advances the assignment on each report (meta_lead_reconcile). Either of the two leaders may
  * be a Go server.
  *
- * The functions are pure and may be called on any thread. The slices of a step point into the input. */
+ * The functions are pure and may be called on any thread. The slices of a step point into the input.
+ *
+ * Tests: test_converge */
 #ifndef JETSTREAM_CLUSTER_CONVERGE_H
 #define JETSTREAM_CLUSTER_CONVERGE_H
 
@@ -17,7 +19,7 @@ struct converge_peer {
     char id[9];
     bool member;    /* it is a voting member; otherwise it only receives the log */
     bool current;   /* it has all committed entries */
-    bool caught_up; /* it has them, and has confirmed that to this leader */
+    bool caught_up; /* The server has all committed entries, and has confirmed that to this leader. */
     bool live;      /* it has replied in the last seconds, or is this server */
     int64_t silent; /* ns since its last reply */
     bool fetching;  /* it is receiving a catch-up from this server */

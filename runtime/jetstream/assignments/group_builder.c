@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <stdio.h>
 
-/* ---- in and out ---- */
+/* ---- loading and finishing a builder ---- */
 
 static struct peer_set set_of(const struct codec_json_strings *ids)
 {
@@ -73,7 +73,7 @@ void regroup_target(struct group_builder *d, const struct regroup_target *to, st
     if (!d->group.has_desired) {
         *desired = (struct group_desired){.created = js_time_at(to->now)};
         d->removed = d->origin = (struct peer_set){0};
-        d->members = d->peers; /* who is there has the data */
+        d->members = d->peers; /* The current servers have the data. */
     }
     d->group.has_desired = true;
     d->desired = *to->peers;
@@ -81,12 +81,12 @@ void regroup_target(struct group_builder *d, const struct regroup_target *to, st
     desired->scale_down = desired->cancel_move = false;
     desired->preferred = SLICE_EMPTY;
     if (d->peers.count == 1)
-        desired->preferred = d->peers.ids[0]; /* it alone has the data */
+        desired->preferred = d->peers.ids[0]; /* The only server is the only one with the data. */
     else if (peer_set_has(&d->desired, to->preferred))
         desired->preferred = to->preferred;
-    /* A removed server keeps its copy and its vote until it is replaced. If it is chosen again meanwhile, it
-     * must be assigned at once: neither assigned nor removed, it would delete a copy that the quorum still
-     * counts on. */
+    /* A removed server keeps its replica and its vote until it is replaced. If it is chosen again meanwhile,
+     * it must be assigned at once: neither assigned nor removed, it would delete a replica that the quorum
+     * still counts on. */
     for (size_t i = 0; i < d->desired.count; i++) {
         if (peer_set_has(&d->removed, d->desired.ids[i]))
             peer_set_add(&d->peers, d->desired.ids[i]);
@@ -106,7 +106,7 @@ void regroup_drop(struct group_builder *d, const struct peer_set *ids)
         if (!peer_set_has(&d->desired, ids->ids[i]))
             peer_set_add(&d->removed, ids->ids[i]);
     }
-    if (known && d->members.count == 0) { /* The stream begins again. */
+    if (known && d->members.count == 0) { /* No server with the data is left, so the stream starts empty. */
         d->members = d->peers;
         d->group.holder = SLICE_EMPTY;
     }
@@ -132,12 +132,12 @@ void regroup_tidy(struct group_builder *d)
     tidy_preferred(d, &d->group.desired.preferred);
     if (d->peers.count > 0)
         return;
-    d->peers = d->members = d->desired; /* nobody is left to let them in */
+    d->peers = d->members = d->desired; /* No member is left that could add the target servers. */
     d->group.scale_up = false;
     d->group.holder = SLICE_EMPTY;
 }
 
-/* ---- questions ---- */
+/* ---- queries ---- */
 
 const struct codec_json_strings *group_target(const struct asset_group *g)
 {

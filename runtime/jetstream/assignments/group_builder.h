@@ -61,7 +61,7 @@ bool group_has_log(const struct asset_group *);
 /* Returns true if the group has a log and this server alone has the data, so that the log begins with it. */
 bool group_founder(const struct asset_group *, slice id);
 /* Returns true if an operator has removed this server, but the running reconfiguration may still need its
- * copy. */
+ * replica. */
 bool group_lingers(const struct asset_group *, slice id);
 /* Returns true if this server must receive the data before it may vote. `recovered` is that of the
  * assignment. */

@@ -68,7 +68,8 @@ size_t meta_consumer_request_write(struct codec_out *out, const struct asset_str
     return json.len;
 }
 
-/* Sets *f only if the request may be valid, and cannot be read. */
+/* Parses a request to adopt a consumer, which may be compressed. Returns false on failure, but sets `*f` only
+ * if the request exceeds the size limit. */
 static bool read_create(slice body, struct notice *n, struct js_failure *f)
 {
     struct js_failure unread = {0};
@@ -87,7 +88,8 @@ static bool read_create(slice body, struct notice *n, struct js_failure *f)
     return ok;
 }
 
-/* The assignment as servers will read it; NULL: it is none that can run. */
+/* Writes the assignment and parses it back, as other servers will. Returns NULL if that fails or the consumer
+ * is unsupported. */
 static struct consumer_assignment *as_read(const struct consumer_assignment *a)
 {
     struct codec_out entry = js_out();
@@ -160,7 +162,7 @@ bool meta_lead_adopt_stream(struct meta_lead *l, slice account, const struct str
     struct stream_assignment a = lead_assignment_for(&req);
     char sync[LEAD_SYNC_LEN];
     if (m == NULL || m->peer == NULL || meta_engine_stream(l->ahead, account, c->name) != NULL)
-        return true; /* it asks again */
+        return true; /* The server repeats its request. */
     peer_set_add(&d.peers, placement_id(m));
     d.group.cluster = m->peer->cluster;
     d.group.preferred = placement_id(m);
@@ -237,7 +239,8 @@ static struct asset_group group_on(const struct asset_group *old, const struct p
     return *regroup_done(d);
 }
 
-/* The consumers go first, so that the server finds them assigned when it opens the stream. */
+/* Reassigns a stream and its consumers to the member. The consumers go first, so that the server finds them
+ * assigned when it opens the stream. */
 static bool hand_over(struct meta_lead *l, const struct asset_stream *s, const struct placement_member *m,
                       struct js_failure *f)
 {
@@ -311,7 +314,7 @@ bool meta_lead_rename_clusters(struct meta_lead *l, struct js_failure *f)
     return true;
 }
 
-/* Another one of that name may be there by now. */
+/* The creation time must match, because a newer consumer may have the same name by now. */
 bool meta_lead_expire_consumer(struct meta_lead *l, slice body, struct js_failure *f)
 {
     struct notice n = {0};

@@ -101,7 +101,7 @@ bool lead_is_offline(const struct placement_state *s, const struct asset_group *
     return true;
 }
 
-/* ---- what each has ---- */
+/* ---- the load of each server ---- */
 
 static void count(const struct placement_state *s, const struct peer_set *ids, bool stream, bool ha)
 {

@@ -6,7 +6,8 @@
 
 /* ---- nodes ---- */
 
-/* A zeroed block of `size` with a copy of the name behind it. */
+/* Allocates a zeroed block of `size` bytes followed by a copy of the name, and points `*copy` at that.
+ * Returns NULL on allocation failure. */
 static void *named_new(size_t size, slice name, slice *copy)
 {
     uint8_t *p = calloc(1, size + name.len);
@@ -120,7 +121,8 @@ void meta_node_drop_stream(struct names *accounts, struct stream_node *s)
     free(a);
 }
 
-/* It stays stopped for as long as it is there. */
+/* Updates the reason why an asset is stopped. The first reason stays until the asset is removed. Returns
+ * false on allocation failure. */
 static bool keep_reason(char **stopped, bool there, const char *unsupported)
 {
     if (!there) {
@@ -153,7 +155,7 @@ bool meta_node_put_consumer(struct consumer_node *c, struct consumer_assignment 
     return keep_reason(&c->shown.stopped, a != NULL, a == NULL ? NULL : a->unsupported);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct meta_engine *meta_engine_new(slice self, const struct meta_sink *sink)
 {
@@ -240,7 +242,7 @@ static struct stream_node *find_stream(const struct meta_engine *e, slice accoun
     return a == NULL ? NULL : names_get(&a->streams, stream);
 }
 
-/* The node of a stream that may be new. */
+/* Finds or creates the stream's node. Returns NULL on allocation failure. */
 static struct stream_node *need_stream(struct meta_engine *e, const struct stream_assignment *a)
 {
     struct account_node *account = meta_node_account(&e->accounts, client_info_owner(&a->client));
@@ -252,7 +254,7 @@ void meta_engine_old_entries(struct meta_engine *e, bool old)
     e->old_entries = old;
 }
 
-/* An update does not make a membership new. */
+/* Returns whether this server was already a member of the same group before an update. */
 static bool stays_member(const struct meta_engine *e, const struct asset_group *old,
                          const struct asset_group *next)
 {
@@ -267,7 +269,7 @@ void meta_engine_note_restored(struct meta_engine *e, slice account, slice strea
 static bool assign_stream(struct meta_engine *e, struct stream_assignment *a, bool update)
 {
     struct stream_node *s = find_stream(e, client_info_owner(&a->client), a->config.name);
-    if (update && (s == NULL || s->shown.now == NULL)) { /* of one that has gone */
+    if (update && (s == NULL || s->shown.now == NULL)) { /* An update of a deleted stream is ignored. */
         stream_assignment_free(a);
         return true;
     }
@@ -282,8 +284,8 @@ static bool assign_stream(struct meta_engine *e, struct stream_assignment *a, bo
     return meta_node_put_stream(s, a) && (e->staged || meta_report_stream(e, s));
 }
 
-/* One that is not in the table may be on the disk, after a start. Of several the first is the one that we may
- * have. */
+/* Applies the removal of a stream. It is reported even if the table lacks the stream, which may be on disk
+ * after a restart. Of several staged removals the first is kept, because this server may have that stream. */
 static bool remove_stream(struct meta_engine *e, struct stream_assignment *a)
 {
     struct stream_node *s = need_stream(e, a);
@@ -301,7 +303,8 @@ static bool remove_stream(struct meta_engine *e, struct stream_assignment *a)
     return e->staged || meta_report_stream(e, s);
 }
 
-/* The node of a consumer whose stream is there; NULL: it is not (*gone), or there is no memory. */
+/* Finds or creates a consumer's node. Returns NULL on allocation failure, or with `*gone` set if its stream
+ * does not exist. */
 static struct consumer_node *need_consumer(const struct meta_engine *e, const struct consumer_assignment *a,
                                            struct stream_node **s, bool *gone)
 {
@@ -330,7 +333,7 @@ static bool remove_consumer(struct meta_engine *e, struct consumer_assignment *a
     struct stream_node *s;
     bool gone;
     struct consumer_node *c = need_consumer(e, a, &s, &gone);
-    /* Only the one that was meant goes: its name may belong to another by now. */
+    /* Ignore the removal if the name now belongs to a newer consumer. */
     if (c == NULL || (c->shown.now != NULL && consumer_is_another(c->shown.now, a))) {
         consumer_assignment_free(a);
         return gone || c != NULL;
@@ -387,7 +390,7 @@ bool meta_engine_apply(struct meta_engine *e, slice entry, struct js_failure *wh
     return meta_engine_fail(e, why);
 }
 
-/* ---- looking ---- */
+/* ---- lookups ---- */
 
 const struct asset_stream *meta_engine_stream(const struct meta_engine *e, slice account, slice stream)
 {

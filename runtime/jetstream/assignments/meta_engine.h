@@ -15,7 +15,9 @@
  * same call may be repeated.
  *
  * The engine has no I/O or clock, and belongs to the meta group's thread. Pointers into the table are
- * valid until the next call that changes it. */
+ * valid until the next call that changes it.
+ *
+ * Tests: test_meta_engine, test_meta_bounds */
 #ifndef JETSTREAM_CLUSTER_META_ENGINE_H
 #define JETSTREAM_CLUSTER_META_ENGINE_H
 
@@ -26,9 +28,9 @@ struct meta_engine;
 
 enum meta_effect {
     META_RUN,       /* assigned to this server: create it, recover it from disk, or update it */
-    META_ELSEWHERE, /* assigned only to other servers: delete any local copy with its data */
+    META_ELSEWHERE, /* assigned only to other servers: delete any local replica with its data */
     META_STOP,      /* this server cannot run it (see `stopped`): stop it, but keep its data */
-    /* It was deleted: delete the local copy with its data, unless that was created later, as it may have
+    /* It was deleted: delete the local replica with its data, unless that was created later, as it may have
      * been before a restart. */
     META_REMOVED,
 };

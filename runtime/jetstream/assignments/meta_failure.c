@@ -5,14 +5,16 @@
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
 
-#define YOUNG (5 * NS_PER_SECOND) /* A later failure is not that of the creation. */
+/* A failure within this time after an asset's creation counts as a failure to create it. */
+#define YOUNG (5 * NS_PER_SECOND)
 
 struct result {
     void *memory;
     slice account, stream, consumer;
-    slice create_response, restore_response, response; /* JSON: what the client is to get */
+    slice create_response, restore_response, response; /* The JSON replies for the client. */
     bool is_update, has_created;
-    struct js_time created; /* of the assignment that failed; Go servers and early releases send none */
+    /* The creation time of the assignment that failed. Go servers and early releases omit it. */
+    struct js_time created;
 };
 
 #define R struct result

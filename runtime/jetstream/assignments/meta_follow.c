@@ -4,15 +4,15 @@
 struct follow {
     struct meta_lead *lead;
     const struct stream_assignment *stream;
-    struct peer_set target; /* where the stream ends up */
-    bool hold;              /* too few of these servers have its data yet */
+    struct peer_set target; /* The stream's target servers. */
+    bool hold;              /* Too few of the target servers have the stream's data yet. */
 };
 
-/* How a consumer stands to that. */
+/* How a consumer's servers compare with the target servers of its stream. */
 struct stand {
     const struct consumer_assignment *consumer;
-    const struct codec_json_strings *goal; /* where it goes */
-    struct peer_set kept;                  /* of these, the stream has */
+    const struct codec_json_strings *goal; /* The consumer's target servers. */
+    struct peer_set kept;                  /* The servers of `goal` that are also targets of the stream. */
     size_t wanted, replicas;
     bool scaling, lost;
 };
@@ -23,7 +23,7 @@ static bool has(const struct codec_json_strings *list, slice id)
     return asset_group_has(&g, id);
 }
 
-/* All its new servers are in the group, and most of them have the data. */
+/* Returns whether all target servers are in the group, and a quorum of them has the data. */
 static bool has_arrived(const struct asset_group *g)
 {
     const struct group_desired *d = &g->desired;
@@ -36,7 +36,7 @@ static bool has_arrived(const struct asset_group *g)
     return members >= d->peers.count / 2 + 1;
 }
 
-/* It is on a server that the stream has lost, or is about to. */
+/* Returns whether the consumer is on a server that the stream has lost or is about to lose. */
 static bool has_lost(const struct asset_group *stream, const struct asset_group *consumer)
 {
     for (size_t i = 0; i < consumer->peers.count; i++) {
@@ -53,7 +53,8 @@ static struct stand look_at(const struct follow *w, const struct consumer_assign
     struct stand s = {.consumer = c, .goal = group_target(&c->group)};
     int64_t replicas = lead_consumer_replicas(&w->stream->config, &c->config);
     s.replicas = s.wanted = replicas < 1 ? 1 : (size_t)replicas;
-    if (c->group.has_desired && c->group.desired.scale_down) { /* its leader chooses who stays */
+    /* The consumer's leader chooses which servers stay. */
+    if (c->group.has_desired && c->group.desired.scale_down) {
         s.scaling = true;
         s.wanted = s.goal->count;
     }
@@ -145,7 +146,7 @@ static bool move_consumer(const struct follow *w, const struct stand *s, struct 
         peer_set_remove(&d.removed, d.peers.ids[i]);
     if (a.config.num_replicas != 0 && a.config.num_replicas != (int64_t)s->replicas) {
         a.config.num_replicas = (int64_t)s->replicas;
-        a.consumer = SLICE_EMPTY; /* it is written from the configuration */
+        a.consumer = SLICE_EMPTY; /* An empty text makes the writer generate the JSON from `config`. */
     }
     a.group = *regroup_done(&d);
     return lead_propose_consumer(w->lead, META_ASSIGN_CONSUMER, &a, f);

@@ -5,7 +5,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct meta_lead *meta_lead_new(const struct meta_lead_options *options)
 {
@@ -146,7 +146,8 @@ static void clusters_for(const struct placement_state *placement_view, const str
         peer_set_add(out, all.ids[i]);
 }
 
-/* In the wished cluster, or else in that of the client, or in the next best for it. */
+/* Uses the cluster of the stream's placement if it names one. Otherwise it tries the client's cluster, and
+ * then the nearest others. */
 bool lead_place_stream(struct meta_lead *l, const struct meta_request *req, const struct stream_config *c,
                        const struct stream_assignment *old, struct group_builder *d, struct js_failure *f)
 {
@@ -182,7 +183,8 @@ bool lead_place_stream(struct meta_lead *l, const struct meta_request *req, cons
 
 /* ---- streams ---- */
 
-/* Somebody else has asked for the same, perhaps just now: it stays where it is, and he is answered, too. */
+/* Repeats the existing assignment for a second create request. The stream stays on its servers, and that
+ * request also gets a reply. */
 static bool create_again(struct meta_lead *l, const struct meta_request *req,
                          const struct stream_assignment *old, struct js_failure *f)
 {
@@ -247,8 +249,8 @@ uint64_t lead_stream_key(const struct stream_assignment *s)
     return js_stream_key(client_info_owner(&s->client), s->config.name);
 }
 
-/* While its stream moves, a consumer is placed where the stream's data is: on the new servers once most of
- * them have it, until then not on these. */
+/* Gets the servers on which a new consumer may be placed. While the stream moves, these are the old servers
+ * until a quorum of the new ones has the data, and then the new ones. */
 static void places_of_stream(const struct asset_group *g, struct peer_set *out)
 {
     const struct group_desired *d = &g->desired;
@@ -270,7 +272,8 @@ static void places_of_stream(const struct asset_group *g, struct peer_set *out)
     }
 }
 
-/* Some of these servers, which are up: those at hand first, and of them those that have the data. */
+/* Reduces `ids` to `count` random servers. It prefers those that have the stream's data, and among equals
+ * those that have caught up. */
 static void choose_some(struct placement_state *s, const struct asset_group *stream, struct peer_set *ids,
                         size_t count)
 {

@@ -12,7 +12,9 @@
  * request proposes nothing, but a decision that needs several entries may fail after the first. The server
  * that carries out an assignment replies to the client.
  *
- * The engine has no I/O, and belongs to the meta group's thread. */
+ * The engine has no I/O, and belongs to the meta group's thread.
+ *
+ * Tests: test_meta_lead, test_meta_bounds */
 #ifndef JETSTREAM_CLUSTER_META_LEAD_H
 #define JETSTREAM_CLUSTER_META_LEAD_H
 
@@ -30,7 +32,8 @@ struct meta_lead_options {
     /* Proposes an entry, or returns false on allocation failure. If Raft later refuses an entry, the
      * private table is wrong, and the owner must free the engine. */
     bool (*propose)(void *ctx, slice entry);
-    /* Optional. The leader's table lacks a proposal after a failed allocation, so its lead must end. */
+    /* Optional. Called when a proposal could not be applied to the private table. The table is then wrong, so
+     * this server must give up leadership. */
     void (*failed)(void *ctx);
     struct meta_sink follow; /* receives the changes of the private table; may be zeroed */
 };
@@ -43,7 +46,7 @@ void meta_lead_free(struct meta_lead *);
 /* Returns the private table, which includes the proposals. */
 const struct meta_engine *meta_lead_table(const struct meta_lead *);
 
-/* The API request behind a decision. The assignment records it for the reply. */
+/* The API request that caused a decision. The assignment records it for the reply. */
 struct meta_request {
     const struct client_info *client; /* its account owns the stream */
     slice subject, reply;
@@ -94,14 +97,16 @@ bool meta_lead_replace_peer(struct meta_lead *, const struct meta_request *, sli
 /* Reassigns all that a server runs, as far as other servers have room. Without `wait` the server has left
  * the meta group; with `wait` it is being drained. */
 bool meta_lead_leave_server(struct meta_lead *, slice peer, bool wait, int64_t now, struct js_failure *);
-/* Checks that call without proposing anything. Fails with JS_ERR_PEER_REMAP and a list of names if a stream
- * or durable consumer would lose its only copy or, with `wait`, if a stream would get no replacement. */
+/* Checks what meta_lead_leave_server would do, without proposing anything. Fails with JS_ERR_PEER_REMAP and a
+ * list of names if a stream or durable consumer would lose its only replica or, with `wait`, if a stream
+ * would get no replacement. */
 bool meta_lead_check_leave(struct meta_lead *, slice peer, bool wait, struct js_failure *);
 /* [any server] Returns the servers to which an ephemeral consumer with one replica on `peer` can move, or the
  * one that it is moving to. Returns NULL for any other consumer. */
 const struct codec_json_strings *meta_homes_of_ephemeral(const struct asset_stream *,
                                                          const struct asset_consumer *, slice peer);
-/* Moves the next such consumers, with their state, to those of the servers that take handovers. */
+/* Starts moving the next batch of single-replica ephemeral consumers off `peer`, with their state, to servers
+ * that accept handovers. */
 bool meta_lead_move_ephemerals(struct meta_lead *, slice peer, int64_t now, struct js_failure *);
 /* Adds servers to streams that have too few, and drops servers that are not in the meta group. Only
  * servers in `joined` are added, or any if it is NULL. Every new leader calls it first. */
@@ -117,8 +122,9 @@ bool meta_lead_reconcile(struct meta_lead *, bool consumer, slice body, int64_t 
 bool meta_lead_adopt_stream(struct meta_lead *, slice account, const struct stream_config *, int64_t created,
                             slice peer, struct js_failure *);
 struct meta_account;
-/* Does that for a server's offer, unless it is invalid, `find` returns no view of its account, or its name or
- * subjects are taken there. The server sees the outcome in the table. */
+/* Calls meta_lead_adopt_stream for a server's offer of a stream. It ignores the offer if it is invalid, if
+ * `find` does not return its account, or if its name or subjects are taken in that account. The server sees
+ * the outcome in the table. */
 bool meta_lead_take_offer(struct meta_lead *, slice body, struct meta_account *(*find)(void *ctx, slice name),
                           void *ctx, struct js_failure *);
 /* [any server] Appends the body of such an offer. After an allocation failure codec_out_ok is false. */
@@ -161,11 +167,12 @@ bool meta_lead_adopt_consumer_of(struct meta_lead *, int64_t stream_created, sli
 /* Gives a new cluster name to the streams and consumers whose servers all report it. Placement looks for
  * further servers under that name. */
 bool meta_lead_rename_clusters(struct meta_lead *, struct js_failure *);
-/* Sets asset_group.holder of a stream in the leader's table, if the server that it names has that alone. */
+/* Proposes `holder` as the stream's asset_group.holder, if the server that it names has the stream's only
+ * replica. */
 bool meta_lead_record_holder(struct meta_lead *, const struct stream_assignment *, slice holder,
                              struct js_failure *);
-/* Assigns to `peer` the streams that `former` has alone, with their consumers. It does nothing while `former`
- * is online, or `peer` is no member. */
+/* Reassigns to `peer` the streams whose only replica is on `former`, with their consumers. It does nothing
+ * while `former` is online, or if `peer` is not a member. */
 bool meta_lead_rename_server(struct meta_lead *, slice former, slice peer, struct js_failure *);
 
 #endif

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* ---- where to ---- */
+/* ---- choosing the target ---- */
 
 static slice server_named(const struct placement_state *s, const struct meta_move *m)
 {
@@ -18,7 +18,8 @@ static slice server_named(const struct placement_state *s, const struct meta_mov
     return SLICE_EMPTY;
 }
 
-/* In its cluster, beside those who stay; else in another one, all anew. */
+/* Chooses servers in the stream's cluster, keeping those that stay. If that fails, chooses a whole new set in
+ * another cluster. */
 static bool find_place(struct meta_lead *l, struct placement_request *request, struct peer_set *out,
                        struct placement_refusal *why)
 {
@@ -37,7 +38,8 @@ static bool find_place(struct meta_lead *l, struct placement_request *request, s
     return false;
 }
 
-/* The configuration with more tags, which are not written down. *list is to be freed. */
+/* Adds placement tags to a temporary configuration, which is not stored. The caller frees `*list`. Returns
+ * false on allocation failure. */
 static bool with_tags(struct stream_config *c, const struct codec_json_strings *more, slice **list)
 {
     const struct codec_json_strings had =
@@ -86,7 +88,7 @@ static bool choose(struct meta_lead *l, const struct stream_assignment *a, slice
     return found;
 }
 
-/* ---- there ---- */
+/* ---- starting a move ---- */
 
 bool meta_lead_move_stream(struct meta_lead *l, const struct meta_request *req, slice stream,
                            const struct meta_move *to, struct js_failure *f)
@@ -124,7 +126,7 @@ bool meta_lead_move_stream(struct meta_lead *l, const struct meta_request *req, 
     return lead_propose_stream(l, META_UPDATE_STREAM, &a, f);
 }
 
-/* ---- back ---- */
+/* ---- cancelling a move ---- */
 
 bool meta_lead_cancel_move(struct meta_lead *l, const struct meta_request *req, slice stream,
                            struct js_failure *f)
@@ -141,7 +143,7 @@ bool meta_lead_cancel_move(struct meta_lead *l, const struct meta_request *req, 
     bool legacy = lead_is_legacy_move(old), moving = lead_is_moving(old);
     if (!legacy && (!old->group.has_desired || !old->group.desired.has_origin))
         return js_fail(f, JS_ERR_STREAM_RECONFIGURE_NOT_IN_PROGRESS);
-    if (legacy) { /* as if it had noted where it came from */
+    if (legacy) { /* An older server recorded no origin, so reconstruct it. */
         const struct peer_set here = origin.peers;
         regroup_target(&origin, &(struct regroup_target){&here, old->group.cluster, SLICE_EMPTY, req->now},
                        &l->placement_view);
@@ -159,7 +161,7 @@ bool meta_lead_cancel_move(struct meta_lead *l, const struct meta_request *req, 
     a.config.placement = o->placement;
     if (o->has_retention)
         a.config.retention = o->retention;
-    a.stream = SLICE_EMPTY; /* it is written from the configuration */
+    a.stream = SLICE_EMPTY; /* An empty text makes the writer generate the JSON from `config`. */
     a.restore_state = SLICE_EMPTY;
     a.subject = req->subject;
     a.reply = req->reply;

@@ -6,8 +6,8 @@
 struct report {
     void *memory;
     slice account, stream, consumer;
-    slice id;      /* the step that it is about */
-    uint64_t term; /* of the group's leader */
+    slice id;      /* The ID of the step that the report is about. */
+    uint64_t term; /* The Raft term of the group's leader. */
     struct codec_json_strings scale_down_peers, meta_peers, members;
     bool match;
 };
@@ -29,10 +29,10 @@ static const struct codec_json_table report_table =
 struct step {
     struct meta_lead *lead;
     const struct report *report;
-    struct peer_set peers; /* that the leader reports */
-    bool match;            /* ... and nothing else */
+    struct peer_set peers; /* The servers that the group's leader reports. */
+    bool match;            /* The Raft members are exactly the assigned servers. */
     int64_t replicas, now;
-    bool settled; /* its consumers are where they have to be */
+    bool settled; /* The stream's consumers are all on its target servers. */
 };
 
 static bool same_set(const struct peer_set *a, const struct peer_set *b)
@@ -43,7 +43,8 @@ static bool same_set(const struct peer_set *a, const struct peer_set *b)
     return common == a->count && common == b->count;
 }
 
-/* A leader without a goal: his group has more servers than it needs, or somebody older moves it. */
+/* Sets a target for a group that has none, although it has more servers than replicas or an older server is
+ * moving it. */
 static bool begin(const struct step *s, struct group_builder *d)
 {
     size_t replicas = s->replicas < 1 ? 1 : (size_t)s->replicas;
@@ -64,7 +65,8 @@ static bool begin(const struct step *s, struct group_builder *d)
     return true;
 }
 
-/* He has chosen who stays. */
+/* Makes the servers that the group's leader has chosen to keep the target. Returns false if the choice is
+ * invalid. */
 static bool scale_down(const struct step *s, struct group_builder *d)
 {
     struct peer_set chosen = {0};
@@ -130,8 +132,9 @@ static bool go_on(const struct step *s, struct group_builder *d)
     return true;
 }
 
-/* false: it changes nothing. What is about another step, or from a leader of earlier, is late. A new leader
- * is noted first, and speaks when he has seen that. */
+/* Applies the report to the group, and returns whether that changed it. A report about another step or from
+ * an earlier term is ignored. A new leader's term is recorded first, and that leader reports again after it
+ * has seen this. */
 static bool advance(const struct step *s, struct group_builder *d)
 {
     const struct report *r = s->report;
@@ -152,7 +155,7 @@ static bool advance(const struct step *s, struct group_builder *d)
 
 /* ---- streams ---- */
 
-/* The servers of its consumers stay: they have something to hand over. */
+/* Keeps the servers of the stream's consumers in its group, because they still have state to hand over. */
 static void keep_hosts(struct step *s, const struct asset_stream *stream)
 {
     for (size_t i = 0; s->peers.count > 0 && i < stream->consumers.count; i++) {
@@ -168,7 +171,7 @@ static void keep_hosts(struct step *s, const struct asset_stream *stream)
     }
 }
 
-/* It was moved by an older server, which did not note from where. */
+/* Records the origin and the target cluster of a move that an older server began without them. */
 static void note_legacy(const struct step *s, const struct stream_assignment *old, struct group_builder *d)
 {
     const struct placement_member *m =
@@ -185,7 +188,7 @@ static bool reconcile_stream(struct step *s, const struct asset_stream *stream, 
     struct stream_assignment *old = stream_assignment_ref((struct stream_assignment *)(uintptr_t)stream->now);
     struct stream_assignment a = *old;
     struct group_builder d;
-    a.restore_state = SLICE_EMPTY; /* that was when it was made */
+    a.restore_state = SLICE_EMPTY; /* The restore state applies only to the first assignment. */
     bool follow = old->group.has_desired && !old->group.desired.scale_down, ok = true;
     s->replicas = old->config.num_replicas;
     if (follow)
@@ -193,7 +196,8 @@ static bool reconcile_stream(struct step *s, const struct asset_stream *stream, 
     keep_hosts(s, stream);
     if (regroup_begin(&d, &old->group) && advance(s, &d)) {
         note_legacy(s, old, &d);
-        if (!d.group.has_desired && d.peers.count == 1) /* one alone needs no group, and the next is new */
+        /* A single replica needs no Raft group, and a later group must have a new name. */
+        if (!d.group.has_desired && d.peers.count == 1)
             regroup_name(&d, 'S', 1, &s->lead->placement_view);
         if ((!d.group.has_desired || d.members.count > 1) && a.config.storage == STORE_FILE)
             d.group.holder = d.peers.count == 1 ? d.peers.ids[0] : SLICE_LIT("*");

@@ -5,13 +5,13 @@
 
 #include <stdio.h>
 
-/* Who is to go, and how. */
+/* The servers that leave a group, and how they are replaced. */
 struct leaving {
     struct peer_set ids;
-    bool wait;                   /* until the others have the data */
-    bool may_return;             /* they stay in the cluster */
-    size_t replicas;             /* the group grows to so many, if there are servers */
-    const struct peer_set *only; /* that may be added; NULL: any */
+    bool wait;                   /* The servers stay until the others have the data. */
+    bool may_return;             /* The servers remain members of the cluster. */
+    size_t replicas;             /* The group grows to this size if enough servers are available. */
+    const struct peer_set *only; /* The only servers that may be added, or NULL for any. */
     int64_t now;
 };
 
@@ -28,7 +28,8 @@ static bool lacks_peers(const struct stream_config *c, const struct group_builde
     return d->desired.count < (size_t)(c->num_replicas < 1 ? 1 : c->num_replicas);
 }
 
-/* As many servers as can be had, those that stay in front. */
+/* Chooses as many servers as possible, up to `most`, with those of `stay` first. If placement fails, returns
+ * false with `*out` set to `stay`. */
 static bool choose(struct meta_lead *l, const struct stream_assignment *a, const struct leaving *w,
                    const struct peer_set *stay, const struct peer_set *excluded, size_t most, slice cluster,
                    struct peer_set *out)
@@ -55,7 +56,8 @@ static bool choose(struct meta_lead *l, const struct stream_assignment *a, const
     return false;
 }
 
-/* Where the copies of a group's data are, with respect to the servers that leave. */
+/* Whether the replicas with a group's data are on servers that stay or that leave, and whether those are
+ * online. */
 struct copies {
     bool stays, stays_online, leaves, leaves_online;
 };
@@ -86,8 +88,8 @@ static bool has_last_copy(const struct placement_state *placement_view, struct g
     return (c.leaves_online && !c.stays_online) || (!c.stays && w->may_return);
 }
 
-/* Returns the same for the state of a durable consumer. One that is configured with a single replica does not
- * wait for a server that is down: it starts again on another one. */
+/* Works like has_last_copy for the state of a durable consumer. A consumer that is configured with a single
+ * replica does not wait for a server that is down: it starts again on another server. */
 static bool takes_last_state(const struct meta_lead *l, const struct consumer_assignment *a,
                              const struct peer_set *leaving)
 {
@@ -124,7 +126,8 @@ static bool can_hand_over_ephemeral(const struct meta_lead *l, const struct asse
     return false;
 }
 
-/* The group without them. false: nothing would change, or nobody would be left. */
+/* Builds the group without the leaving servers. Returns false if nothing would change or no server would be
+ * left. */
 static bool reassign(struct meta_lead *l, const struct stream_assignment *a, const struct leaving *w,
                      struct group_builder *d)
 {
@@ -147,7 +150,8 @@ static bool reassign(struct meta_lead *l, const struct stream_assignment *a, con
         d->group.desired.move = true;
         d->members.count = (size_t)a->config.num_replicas;
     }
-    if (!w->wait && !has_last_copy(&l->placement_view, d, w)) /* else it leaves when others have the data */
+    /* Otherwise the servers leave after others have the data. */
+    if (!w->wait && !has_last_copy(&l->placement_view, d, w))
         regroup_drop(d, &w->ids);
     if (d->desired.count == 0)
         return false;
@@ -168,12 +172,12 @@ static bool propose(struct meta_lead *l, const struct stream_assignment *old, st
                     struct js_failure *f)
 {
     struct stream_assignment a = *old;
-    a.restore_state = SLICE_EMPTY; /* that was when it was made */
+    a.restore_state = SLICE_EMPTY; /* The restore state applies only to the first assignment. */
     a.group = *regroup_done(d);
     return lead_propose_stream(l, META_ASSIGN_STREAM, &a, f);
 }
 
-/* With its consumers, which can not stay where it is not. */
+/* Proposes the stream's new group and moves its consumers, which can only run on servers of the stream. */
 static bool propose_with_consumers(struct meta_lead *l, const struct stream_assignment *old,
                                    struct group_builder *d, struct js_failure *f)
 {
@@ -190,7 +194,8 @@ static bool propose_with_consumers(struct meta_lead *l, const struct stream_assi
 
 /* ---- one stream ---- */
 
-/* A name stands for the id that is its hash. */
+/* Returns the ID of the group's server that `peer` identifies by name or by ID, or an empty slice. An ID is
+ * the hash of the name. */
 static slice id_in(const struct asset_group *g, slice peer, char hashed[8])
 {
     hash_name8(peer, hashed);
@@ -240,7 +245,8 @@ bool meta_lead_replace_peer(struct meta_lead *l, const struct meta_request *req,
 typedef bool (*stream_fn)(struct meta_lead *, const struct asset_stream *, const struct leaving *,
                           struct js_failure *);
 
-/* Proposals take no stream away. */
+/* Calls `fn` for each stream that is not stopped, until it fails. The walk is safe because these proposals
+ * remove no stream. */
 static bool each_stream(struct meta_lead *l, stream_fn fn, const struct leaving *w, struct js_failure *f)
 {
     const struct names *accounts = meta_engine_accounts(l->ahead);
@@ -263,7 +269,8 @@ static bool leave(struct meta_lead *l, const struct asset_stream *s, const struc
         return true;
     if (!w->wait)
         return propose_with_consumers(l, s->now, &d, f);
-    if (lacks_peers(&s->now->config, &d)) /* it must not come back with the next repair */
+    /* Exclude the server, so that the next repair does not add it again. */
+    if (lacks_peers(&s->now->config, &d))
         peer_set_add(&d.excluded, w->ids.ids[0]);
     return propose(l, s->now, &d, f);
 }
@@ -338,7 +345,7 @@ bool meta_lead_check_leave(struct meta_lead *l, slice peer, bool wait, struct js
     return list.error == JS_OK;
 }
 
-/* Servers of the group that the meta group does not have. */
+/* Returns the group's servers that are not members of the meta group. */
 static struct peer_set strangers(const struct placement_state *s, const struct asset_group *g)
 {
     struct peer_set all = {0}, out = {0};
@@ -374,5 +381,6 @@ bool meta_lead_repair(struct meta_lead *l, const struct peer_set *joined, int64_
     bool any = joined == NULL;
     for (size_t i = 0; i < placement_view->count; i++)
         any = any || peer_set_has(joined, placement_id(&placement_view->members[i]));
-    return !any || each_stream(l, repair, &w, f); /* not in the meta group yet: nothing to do */
+    /* There is nothing to do if no server of `joined` is in the meta group yet. */
+    return !any || each_stream(l, repair, &w, f);
 }

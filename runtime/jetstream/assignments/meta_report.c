@@ -41,7 +41,7 @@ static bool stream_has_gone(const struct stream_node *s)
     return s->removed != NULL || (s->reported != NULL && s->shown.now == NULL);
 }
 
-/* It went, and perhaps another one has its name; its consumers went with it. */
+/* Reports the removal of a stream, which includes its consumers. A newer stream may already have its name. */
 static void report_stream_gone(struct meta_engine *e, struct stream_node *s)
 {
     struct stream_assignment *removed = s->removed;
@@ -60,7 +60,8 @@ static void report_stream_gone(struct meta_engine *e, struct stream_node *s)
     stream_assignment_free(removed);
 }
 
-/* It comes here, perhaps for the second time: with its consumers, whatever was told of them. */
+/* Marks all consumers as unreported. When a stream is assigned to this server, perhaps again, its consumers
+ * must be reported again. */
 static void forget_consumers(struct stream_node *s)
 {
     for (size_t i = 0; i < s->shown.consumers.count; i++) {
@@ -118,7 +119,7 @@ static void report_consumer(struct meta_engine *e, struct stream_node *s, struct
                                  .old_stream = s->reported,
                                  .old_consumer = old,
                                  .stopped = c->shown.stopped != NULL ? c->shown.stopped : s->shown.stopped};
-    /* It can only be where its stream is. */
+    /* A consumer can only run on a server of its stream. */
     if (!report(e, &change, now->has_group && asset_group_has(&s->shown.now->group, e->self), &now->group))
         return;
     c->reported = now;
@@ -131,9 +132,9 @@ static void report_consumers(struct meta_engine *e, struct stream_node *s)
         report_consumer(e, s, consumer_node_at(s, i));
 }
 
-/* ---- what can not run ---- */
+/* ---- unsupported assets ---- */
 
-/* A consumer that can not run here stops its stream. false without memory. */
+/* Stops the stream if the consumer cannot run on this server. Returns false on allocation failure. */
 static bool check_supported(struct stream_node *s, const struct consumer_node *c)
 {
     char text[JS_NAME_MAX + 64];
@@ -145,7 +146,7 @@ static bool check_supported(struct stream_node *s, const struct consumer_node *c
     return s->shown.stopped != NULL;
 }
 
-/* ---- one after another ---- */
+/* ---- reporting a single change ---- */
 
 static void clean_consumer(struct stream_node *s, struct consumer_node *c)
 {
@@ -178,7 +179,7 @@ bool meta_report_consumer(struct meta_engine *e, struct stream_node *s, struct c
     bool ran = s->shown.stopped == NULL;
     if (!check_supported(s, c))
         return false;
-    if (ran && s->shown.stopped != NULL) { /* because of this one */
+    if (ran && s->shown.stopped != NULL) { /* This consumer has just stopped the stream. */
         struct meta_change change = {.account = s->shown.account,
                                      .stream = s->shown.now,
                                      .old_stream = s->reported,
@@ -191,11 +192,11 @@ bool meta_report_consumer(struct meta_engine *e, struct stream_node *s, struct c
     return true;
 }
 
-/* ---- all at once ---- */
+/* ---- reporting all staged changes ---- */
 
 typedef void (*stream_step)(struct meta_engine *, struct stream_node *);
 
-/* From the last to the first: a step may take the present one away. */
+/* Calls `step` for each stream. It iterates backwards because a step may remove the current stream. */
 static void each_stream(struct meta_engine *e, stream_step step)
 {
     for (size_t i = e->accounts.count; i-- > 0;) {
@@ -213,7 +214,8 @@ static void check_all_supported(struct meta_engine *e, struct stream_node *s)
     }
 }
 
-/* Those of a stream that stays: the others go with theirs. */
+/* Reports the removed consumers of a stream that still exists. The removal of a stream covers its
+ * consumers. */
 static void report_consumers_gone(struct meta_engine *e, struct stream_node *s)
 {
     bool stays = s->shown.now != NULL && !stream_has_gone(s);

@@ -2,7 +2,8 @@
 #include "jetstream/assignments/meta_engine_private.h"
 
 struct restoring {
-    struct names accounts; /* what the snapshot says, all of it, before anything changes */
+    /* The complete table of the snapshot, which is read before the engine's table changes. */
+    struct names accounts;
     struct stream_node *last;
 };
 
@@ -41,7 +42,7 @@ static bool same_consumer(const struct consumer_assignment *a, const struct cons
            a->has_group == b->has_group && asset_group_equal(&a->group, &b->group);
 }
 
-/* Its name belongs to another one now: it was removed, and nobody has said so. */
+/* Marks the stream as removed, because the snapshot has a different stream of the same name. */
 static void bury_stream(struct stream_node *s)
 {
     if (s->removed == NULL)
@@ -55,7 +56,8 @@ static void bury_consumer(struct consumer_node *c)
     meta_node_put_consumer(c, NULL);
 }
 
-/* `from`, the snapshot's, becomes `to`; what is the same stays as it is, and so is not told. */
+/* Replaces the consumers of `to` with those of the snapshot's node `from`. An unchanged assignment stays, and
+ * so is not reported. */
 static bool merge_consumers(struct stream_node *to, const struct stream_node *from)
 {
     for (size_t i = 0; i < to->shown.consumers.count; i++) {

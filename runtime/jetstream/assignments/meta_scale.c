@@ -3,7 +3,7 @@
 #include "jetstream/config/document.h"
 #include "jetstream/config/tier_settings.h"
 
-/* ---- what is under way ---- */
+/* ---- running reconfigurations ---- */
 
 bool lead_is_legacy_move(const struct stream_assignment *a)
 {
@@ -28,7 +28,7 @@ void lead_note_origin(struct group_builder *d, const struct stream_assignment *o
     d->origin = (struct peer_set){0};
     for (size_t i = 0; i < count; i++)
         peer_set_add(&d->origin, from->items[i]);
-    if (lead_is_legacy_move(old)) /* only the first of them have the data */
+    if (lead_is_legacy_move(old)) /* In such a move only the first servers of the group have the data. */
         d->members = d->origin;
     *o = (struct group_origin){.cluster = g->has_desired ? g->desired.cluster : g->cluster,
                                .replicas = old->config.num_replicas,
@@ -53,7 +53,8 @@ static bool same_placement(const struct stream_config *a, const struct stream_co
            (!a->has_placement || js_document_equal(&stream_placement_table, &a->placement, &b->placement));
 }
 
-/* One thing at a time: a stream that moves does nothing else. */
+/* Refuses to combine a move with a change of replicas or retention, whether in this request or already
+ * running. */
 static bool check_reconfiguration(const struct change *c, bool move, bool other)
 {
     bool moving = lead_is_moving(c->old);
@@ -80,7 +81,7 @@ static bool move(struct change *c)
     return true;
 }
 
-/* The servers that the stream has, or is to have. */
+/* Returns the stream's target servers, or its current ones if it has no target. */
 static struct peer_set present(const struct stream_assignment *a)
 {
     struct peer_set s = {0};
@@ -95,7 +96,7 @@ static bool scale_up(struct change *c, const struct peer_set *now)
     uint64_t cost = lead_ha_cost(c->lead, client_info_owner(&c->old->client), c->next);
     struct placement_refusal why = {0};
     struct peer_set peers;
-    if (cluster.len == 0) /* of old servers */
+    if (cluster.len == 0) /* Assignments written by old servers name no cluster. */
         cluster = c->next->has_placement && c->next->placement.cluster.len > 0 ? c->next->placement.cluster
                                                                                : c->req->client->cluster;
     g->cluster = cluster;
@@ -110,7 +111,8 @@ static bool scale_up(struct change *c, const struct peer_set *now)
         .needs_midge = lead_needs_midge(c->lead, client_info_owner(&c->old->client), c->next->name)};
     if (!placement_choose(&c->lead->placement_view, &request, &peers, &why))
         return placement_refuse(&why, c->next, c->failure);
-    if (c->old->group.peers.count == 1 && !c->old->group.has_desired) /* it had no group until now */
+    /* A single replica had no Raft group until now. */
+    if (c->old->group.peers.count == 1 && !c->old->group.has_desired)
         regroup_name(&c->builder, 'S', peers.count, &c->lead->placement_view);
     aim(c, &peers, cluster, now->count == 1 ? now->ids[0] : g->preferred);
     return true;
@@ -122,13 +124,14 @@ static bool scale(struct change *c)
     if ((size_t)c->next->num_replicas > now.count)
         return scale_up(c, &now);
     aim(c, &now, c->builder.group.cluster, c->builder.group.preferred);
-    c->builder.group.desired.scale_down = true; /* its leader knows who to keep */
+    c->builder.group.desired.scale_down = true; /* The group's leader chooses which servers to keep. */
     return true;
 }
 
 /* ---- retention ---- */
 
-/* Other than with `limits`, consumers are where their stream is: so they may count on more servers. */
+/* Returns whether the new retention would exceed max_ha_assets on a server. With interest or work queue
+ * retention, consumers run on all servers of their stream, so they may count on more servers. */
 static bool exceeds_with_consumers(const struct change *c, const struct stream_assignment *next)
 {
     const struct meta_lead *l = c->lead;
@@ -152,7 +155,7 @@ static bool exceeds_with_consumers(const struct change *c, const struct stream_a
     return false;
 }
 
-/* Until consumers are where they have to be, the stream acts as with `limits`. */
+/* Makes the stream use limits retention until its consumers have reached their new servers. */
 static void hold_retention(struct change *c)
 {
     const struct group_desired *before = &c->old->group.desired;
@@ -196,7 +199,7 @@ static bool reshape(struct change *c)
     bool retains = c->next->retention != c->old->config.retention;
     if (!check_reconfiguration(c, moves, scales || retains))
         return false;
-    /* Its consumers could end up on any of its present servers. */
+    /* The stream's consumers could be placed on any of its current servers. */
     if ((scales || retains) && !lead_is_on_midge(&c->lead->placement_view, &c->old->group) &&
         lead_needs_midge(c->lead, client_info_owner(&c->old->client), c->next->name))
         return placement_refuse_settings(c->failure);
@@ -277,7 +280,7 @@ bool meta_lead_update_stream(struct meta_lead *l, const struct meta_request *req
 
 /* ---- consumers ---- */
 
-/* More servers of the stream, by chance. */
+/* Sets a larger target for the consumer, adding randomly chosen servers of its stream. */
 static bool grow_consumer(struct meta_lead *l, const struct stream_assignment *s,
                           const struct consumer_assignment *old, const struct consumer_assignment *a,
                           size_t replicas, struct group_builder *d, struct js_failure *f)

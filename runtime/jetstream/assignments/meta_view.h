@@ -10,7 +10,8 @@
 #include "jetstream/assignments/meta_engine.h"
 #include "jetstream/catalog/catalog.h"
 
-/* Applies one change of the table to the view. Returns false on allocation failure, like the next call. */
+/* Applies one change of the table to the view. This function and meta_view_rebuild return false on allocation
+ * failure. */
 bool meta_view_update(struct meta *, const struct meta_change *);
 /* Makes the view of an account equal to the table. Direct consumers, which no table has, stay. */
 bool meta_view_rebuild(struct meta_account *, const struct meta_engine *);

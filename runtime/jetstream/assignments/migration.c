@@ -3,7 +3,7 @@
 #include "jetstream/raft_groups/manager.h"
 
 #define ASK_EVERY (400 * RAFT_MS)
-#define STALLED   (6 * RAFT_S)  /* without progress: a quorum of the new servers is enough */
+#define STALLED   (6 * RAFT_S)  /* After this time without progress, a quorum of the new servers is enough. */
 #define SILENT    (10 * RAFT_S) /* longer than an election, in which all running members send something */
 
 void migration_note(struct migration *m, const struct peer_state *report, int64_t now)
@@ -107,7 +107,7 @@ void migration_note_absent(struct migration *m, raft_id id)
 }
 
 /* Returns whether a quorum may have committed entries without any of the members that stay. It may have
- * included new peers whose admission this replica has missed. One that is online would ask for votes if it
+ * included new peers whose admission this replica has missed. An online peer would request votes if it
  * were a member. */
 static bool may_have_committed_apart(const struct converge_view *v, const struct asset_group *g,
                                      const struct js_peers *servers)
@@ -144,7 +144,7 @@ uint32_t migration_evictions(struct migration *m, const struct converge_view *v,
         const struct js_peer *p = js_peers_find(servers, id_of(removed->items[i]));
         online += p != NULL && p->online;
     }
-    /* A removed server that returns gets the time of an election again. */
+    /* When a removed server comes back online, the wait for an election starts again. */
     if (!v->leaderless || !slice_eq_str(g->name, v->group))
         m->leaderless = 0;
     else if (m->leaderless == 0 || online > m->removed_online)

@@ -9,18 +9,19 @@
 #include "jetstream/assignments/meta_engine.h"
 #include "jetstream/group_log/peer_state.h"
 
-/* Zeroed at first. */
+/* A zeroed struct is the initial state. */
 struct migration {
     uint64_t term, bar;   /* A peer has the data when it reports a sequence of at least `bar` in that term. */
-    int64_t asked, moved; /* the last query and the last progress */
+    int64_t asked, moved; /* The times of the last query and of the last progress. */
     struct peer_state reports[PEER_SET_MAX];
     size_t report_count;
     int64_t leaderless; /* since when the group has no leader; 0: it has one */
     size_t removed_online;
     raft_id absent[PEER_SET_MAX]; /* see migration_note_absent */
     size_t absent_count;
-    raft_id awaited;                /* a removed server without which the group must not go on, or 0 */
-    struct peer_set hosts, holders; /* for the last converge_input */
+    raft_id awaited; /* A removed server that the group must wait for, or 0. */
+    /* The storage for the sets of the same names in the last converge_input. */
+    struct peer_set hosts, holders;
 };
 
 /* Records a peer's reply to a query. */
@@ -29,7 +30,8 @@ void migration_note(struct migration *, const struct peer_state *, int64_t now);
  * consumer's group. Returns true if the caller is to query the states of the stream's replicas now. */
 bool migration_prepare(struct migration *, struct converge_input *, const struct asset_stream *stream,
                        int64_t now);
-/* Records a removed server's report that it has no replica, until the group has a leader again. */
+/* Records a removed server's report that it has no replica. The record is kept until the group has a leader
+ * again. */
 void migration_note_absent(struct migration *, raft_id);
 /* On any other replica, finds the removed members that keep the group from electing a leader: those that have
  * left the meta group, or stay silent. Stores them in `out` and returns their number.

@@ -48,7 +48,7 @@ struct codec_json_strings peer_set_list(const struct peer_set *s)
     return (struct codec_json_strings){(slice *)(uintptr_t)s->ids, s->count};
 }
 
-/* ---- the scene ---- */
+/* ---- queries about the members ---- */
 
 const struct placement_member *placement_member(const struct placement_state *s, slice id)
 {
@@ -116,7 +116,7 @@ slice placement_pick(struct placement_state *s, const struct peer_set *ids, uint
     return online.count == 0 ? SLICE_EMPTY : online.ids[placement_random(s, online.count)];
 }
 
-/* ---- may it be this one? ---- */
+/* ---- eligibility of a server ---- */
 
 static bool has_tag(const struct js_peer *p, slice tag)
 {
@@ -136,7 +136,8 @@ static slice tag_that_begins(const struct js_peer *p, slice prefix)
     return SLICE_EMPTY;
 }
 
-/* "!tag": a server that has it will not do. The first tag that speaks against the server is told. */
+/* Returns whether the server matches the placement tags, where "!tag" excludes servers with that tag. The
+ * first mismatch is recorded in `why`. */
 static bool check_tags(const struct js_peer *p, const struct stream_config *c, struct placement_refusal *why)
 {
     const struct codec_json_strings *tags = &c->placement.tags;
@@ -178,9 +179,9 @@ static bool fits_ha(const struct placement_state *s, const struct placement_requ
            m->ha_assets + w->ha_cost <= (uint64_t)s->max_ha_assets + has;
 }
 
-/* Tags that begin with the unique prefix, and are taken. */
+/* The tags with the unique prefix that eligible or kept servers have already taken. */
 struct unique {
-    slice prefix; /* empty: nobody cares */
+    slice prefix; /* An empty prefix turns the rule off. */
     slice taken[PEER_SET_MAX];
     size_t count;
 };
@@ -249,9 +250,9 @@ static bool will_do(const struct placement_state *s, const struct placement_requ
     return true;
 }
 
-/* ---- which of them ---- */
+/* ---- ranking the candidates ---- */
 
-/* Free space that is within this part of the most counts as equal. */
+/* Free space that is within a fifth of the largest counts as equal. */
 enum { ROOM_TOLERANCE_PART = 5 };
 
 enum standing { STANDING_READY, STANDING_BEHIND, STANDING_UNABLE, STANDING_EVACUATED, STANDING_DOWN };
@@ -319,7 +320,8 @@ static void shuffle(struct placement_state *s, struct candidate *list)
     }
 }
 
-/* A wish for such a tag means that all replicas may have it. */
+/* Returns the unique tag prefix, or an empty slice if the placement names a tag with that prefix. All
+ * replicas may then share the tag. */
 static slice unique_prefix(const struct placement_state *s, const struct stream_config *c)
 {
     for (size_t i = 0; c->has_placement && s->unique_tag.len > 0 && i < c->placement.tags.count; i++) {
@@ -381,7 +383,7 @@ bool placement_choose(struct placement_state *s, const struct placement_request 
     return enough && quorum;
 }
 
-/* ---- in words ---- */
+/* ---- error texts ---- */
 
 static void put_tags(struct codec_out *out, const char *what, uint64_t which, const struct stream_config *c)
 {

@@ -6,7 +6,9 @@
  * compared by their number of streams, then by that space, and finally by chance.
  *
  * The functions may be called on any thread. Servers are named by their eight-character ids, and sets
- * borrow those strings. */
+ * borrow those strings.
+ *
+ * Tests: test_placement */
 #ifndef JETSTREAM_CLUSTER_PLACEMENT_H
 #define JETSTREAM_CLUSTER_PLACEMENT_H
 
@@ -62,7 +64,7 @@ bool placement_online(const struct placement_state *, slice id);
 void placement_prefer_able(const struct placement_state *, struct peer_set *, size_t needed, uint64_t stream);
 /* Returns true if the server is known to support consumers with midge.* settings. */
 bool placement_knows_settings(const struct placement_state *, slice id);
-/* Removes the servers that are not known to support them. */
+/* Removes the servers that are not known to support consumers with midge.* settings. */
 void placement_keep_midge(const struct placement_state *, struct peer_set *);
 /* Returns a pseudo-random number below `n`, or 0 if `n` is 0. */
 size_t placement_random(struct placement_state *, size_t n);
@@ -84,7 +86,7 @@ struct placement_request {
     const struct peer_set *avoid;  /* servers that must not be added; may be NULL */
     const struct peer_set *only;   /* the only servers that may be added; NULL: any */
     uint64_t ha_cost;              /* HA assets that each added server gets; 0: ignore their limit */
-    const struct asset_count *has; /* how many of those each server has already */
+    const struct asset_count *has; /* The number of these HA assets that each server has already. */
     size_t has_count;
     bool needs_midge; /* the stream has a consumer with midge.* settings, which follows it */
 };
@@ -101,7 +103,7 @@ bool placement_choose(struct placement_state *, const struct placement_request *
                       struct placement_refusal *);
 /* Sets the failure to JS_ERR_CLUSTER_NO_PEERS with the Go server's text for the reasons. Returns false. */
 bool placement_refuse(const struct placement_refusal *, const struct stream_config *, struct js_failure *);
-/* Does the same for a consumer whose midge.* settings a server would ignore. */
+/* Works like placement_refuse, for a consumer whose midge.* settings a server would ignore. */
 bool placement_refuse_settings(struct js_failure *);
 
 #endif

@@ -3,7 +3,7 @@
 #include "base/hash.h"
 #include "store/format/bytes.h"
 
-#define LIFETIME INT64_C(600000000000) /* no route stalls that long without being closed */
+#define LIFETIME INT64_C(600000000000) /* Ten minutes. No route stalls that long without being closed. */
 
 /* A notice has the request's hash, its id and its age in nanoseconds: eight bytes each, little-endian. */
 enum { NOTICE_LEN = 24 };
@@ -89,7 +89,8 @@ void served_receive(struct served *s, slice notice, int64_t now)
     if (notice.len != NOTICE_LEN)
         return;
     uint64_t hash = get_u64(notice.ptr), id = get_u64(notice.ptr + 8), age = get_u64(notice.ptr + 16);
-    if (age > (uint64_t)(now - s->since)) /* No copy of it can be in flight to this process. */
+    /* The request predates this server's subscription, so no copy of it can arrive here. */
+    if (age > (uint64_t)(now - s->since))
         return;
     for (size_t i = 0; i < SERVED_MAX; i++) {
         if (s->ring[i].id == id)

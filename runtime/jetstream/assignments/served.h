@@ -20,7 +20,7 @@ enum { SERVED_MAX = 256 };
 struct served_request {
     enum served_state { SERVED_NONE, SERVED_COPY, SERVED_NOTICE, SERVED_BOTH } state; /* what has arrived */
     uint64_t hash; /* of the subject, the reply subject and the body */
-    uint64_t id;   /* drawn by the leader that has served it */
+    uint64_t id;   /* The ID that the leader assigned when it served the request. */
     int64_t at;
 };
 
@@ -38,8 +38,8 @@ struct served {
 bool served_is_late(struct served *, const struct internal_msg *, int64_t now);
 /* Sends the notice of a recorded request, which this server is about to serve as the leader. */
 void served_announce(struct served *, const struct internal_msg *, int64_t now);
-/* Does the same for a request that a handover has held, unless it has a notice. This server's own copy may
- * still be on its way. */
+/* Works like served_announce for a request that a handover has held, unless it has a notice already. This
+ * server's own copy of the request may still be in flight. */
 void served_announce_relayed(struct served *, const struct internal_msg *, int64_t now);
 /* Sends all notices again, when this server begins to lead. */
 void served_repeat(const struct served *, int64_t now);

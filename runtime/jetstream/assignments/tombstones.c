@@ -50,7 +50,8 @@ static void forget(struct tombstones *d, const uint8_t one[TOMBSTONE_SIZE])
     }
 }
 
-/* `in_order`: the group's leader has reported this change, so the remaining peers have the messages. */
+/* Records which servers leave the stream's group, and forgets the record of those that join it. With
+ * `in_order`, the group's leader has reported this change, so the remaining peers have the messages. */
 static void note_peers(struct tombstones *d, const struct stream_assignment *old,
                        const struct asset_group *next, bool in_order)
 {

@@ -30,8 +30,9 @@ struct tombstones {
 bool tombstones_note(struct tombstones *, const struct meta_engine *, slice entry,
                      const struct raft_peers *members);
 /* Returns whether the stream with that creation time is known to be deleted, while it was assigned to `peer`
- * unless that is empty. Only such a delete covers a server's copy: after a server is removed, its streams
- * with one replica start again elsewhere, empty, and a delete of those does not mean its messages. */
+ * unless that is empty. Only such a delete covers a server's replica: after a server is removed, its streams
+ * with one replica start again elsewhere, empty, and a delete of the restarted stream does not apply to the
+ * removed server's messages. */
 bool tombstones_have(const struct tombstones *, slice account, slice stream, int64_t created, slice peer);
 
 /* Writes the tombstone that such a delete leaves. */

@@ -195,9 +195,10 @@ static uint64_t replicated_here(const struct account_usage *u, unsigned tier, en
     return all;
 }
 
-/* The reports exceed the copies of this server's streams by the streams that have no replica here. A report
- * may predate a removal, so whatever was removed here since is taken from it. The excess is then too low at
- * times, as while a member lags, so it falls only with a member's own bytes. */
+/* Estimates the size of the streams that have no replica here, as the members' reports minus their replicas
+ * of this server's streams. A report may predate a removal, so the bytes removed here since then are
+ * subtracted from it. The estimate is then sometimes too low, as while a member lags, so it decreases only
+ * when a member's own bytes do. */
 void account_usage_follow(struct account_usage *u, unsigned tier, enum store_kind kind,
                           struct usage_history *sender, uint64_t now, struct usage_history *const *members,
                           size_t count)

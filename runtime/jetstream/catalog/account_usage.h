@@ -25,7 +25,8 @@ struct account_usage {
     _Atomic int64_t remote[USAGE_TIERS][USAGE_KINDS];
     /* The growth of the streams that have no replica here, from account_usage_follow. */
     _Atomic int64_t grown_elsewhere[USAGE_TIERS][USAGE_KINDS];
-    uint64_t elsewhere[USAGE_TIERS][USAGE_KINDS]; /* [API loop] their size, as far as that has followed it */
+    /* [API loop] The size of those streams, as last estimated by account_usage_follow. */
+    uint64_t elsewhere[USAGE_TIERS][USAGE_KINDS];
     /* The limit that applies to a stream with that many replicas. USAGE_ALL has the sum, for monitoring. */
     _Atomic int64_t limit[USAGE_TIERS][USAGE_KINDS];
     atomic_bool tiered;
@@ -42,13 +43,14 @@ static inline unsigned usage_tier(int64_t replicas)
 void account_usage_set_limits(struct account_usage *, const struct meta_limits *);
 /* Adds `bytes`, which may be negative, to this server's share of a tier. */
 void account_usage_add(struct account_usage *, unsigned tier, enum store_kind, int64_t bytes);
-/* Does the same for the bytes that a stream has when it is opened. They are no growth. */
+/* Works like account_usage_add for the bytes that a stream has when it is opened. They do not count as
+ * growth. */
 void account_usage_add_opened(struct account_usage *, unsigned tier, enum store_kind, int64_t bytes);
 /* Checks whether every replica of a stream in that tier may store `bytes` more. Returns JS_OK,
  * JS_ERR_ACCOUNT_RESOURCES_EXCEEDED, or JS_ERR_NO_LIMITS if the account has no such tier. */
 enum js_error account_usage_check(const struct account_usage *, unsigned tier, enum store_kind,
                                   uint64_t bytes);
-/* Does the same with a limit that is higher by `overdraft` bytes for each replica. */
+/* Works like account_usage_check with a limit that is higher by `overdraft` bytes for each replica. */
 enum js_error account_usage_check_overdraft(const struct account_usage *, unsigned tier, enum store_kind,
                                             uint64_t bytes, uint64_t overdraft);
 /* Returns the bytes by which the reported usage exceeds the account's limits, or 0. */
@@ -62,7 +64,7 @@ int64_t account_usage_limit(const struct account_usage *, enum store_kind);
  * that one may have. *limit is 0 if there is no such limit. */
 uint64_t account_usage_room(const struct account_usage *, unsigned tier, enum store_kind, uint64_t *limit);
 
-/* Returns the bytes that count toward that limit, which they may exceed. */
+/* Returns the bytes that count toward the limit of account_usage_room. They may exceed it. */
 uint64_t account_usage_toward_limit(const struct account_usage *, unsigned tier, enum store_kind);
 
 /* ---- growth ----
@@ -72,10 +74,12 @@ uint64_t account_usage_toward_limit(const struct account_usage *, unsigned tier,
  * two readings has a meaning. */
 
 struct usage_growth {
-    int64_t here;     /* on this server */
-    int64_t on_peers; /* of the replicated streams here, and of all streams that have no replica here */
-    int64_t in_quota; /* of account_usage_toward_limit */
-    unsigned quota;   /* not 0; readings of `in_quota` can be compared only if this is equal */
+    int64_t here; /* The growth on this server. */
+    /* The growth of this server's replicated streams, and of all streams that have no replica here. */
+    int64_t on_peers;
+    int64_t in_quota; /* The growth of account_usage_toward_limit. */
+    /* A nonzero ID of the quota. Readings of `in_quota` can be compared only if it is equal. */
+    unsigned quota;
 };
 /* Reads the counters without one stream of that tier, which has `bytes` on this server. */
 struct usage_growth account_usage_growth(const struct account_usage *, unsigned tier, enum store_kind,
@@ -85,9 +89,10 @@ struct usage_growth account_usage_growth(const struct account_usage *, unsigned 
 struct usage_history {
     struct usage_seen {
         bool has_reported;
-        uint64_t bytes;      /* in its last report */
-        uint64_t peak;       /* the most in any report, less what the replicated streams have lost since */
-        uint64_t replicated; /* the bytes of those streams here, at its last report */
+        uint64_t bytes; /* The bytes in the member's last report. */
+        uint64_t peak;  /* the most in any report, less what the replicated streams have lost since */
+        /* The bytes of this server's replicated streams at the time of the member's last report. */
+        uint64_t replicated;
     } of[USAGE_TIERS][USAGE_KINDS];
 };
 /* [API loop] Updates the counters when `sender`, which is one of `members`, reports `now` bytes. Only what

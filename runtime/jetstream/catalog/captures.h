@@ -1,5 +1,5 @@
-/* captures.h: the one question that any thread may ask the catalog. It takes a short lock, and cannot fail.
- */
+/* captures.h: the only query of the catalog that any thread may make. It takes a short lock, and cannot
+ * fail. */
 #ifndef JETSTREAM_CATALOG_CAPTURES_H
 #define JETSTREAM_CATALOG_CAPTURES_H
 

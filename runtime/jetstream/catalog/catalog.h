@@ -12,7 +12,9 @@
  * (meta_stream_follow).
  *
  * The catalog belongs to the API loop. A pointer to an account, stream or consumer is valid until that is
- * dropped, and a configuration's contents until it is changed. Maps are sorted by the bytes of the names. */
+ * dropped, and a configuration's contents until it is changed. Maps are sorted by the bytes of the names.
+ *
+ * Tests: test_js_meta */
 #ifndef JETSTREAM_CATALOG_H
 #define JETSTREAM_CATALOG_H
 
@@ -51,8 +53,9 @@ struct meta_limits meta_limits_of(const struct account_jetstream *);
 struct meta_totals {
     uint64_t streams;
     uint64_t consumers;
-    uint64_t reserved[2];      /* the sum of max_bytes, indexed by enum store_kind */
-    uint64_t reserved_on_disk; /* of reserved[STORE_FILE], what tiers leave */
+    uint64_t reserved[2]; /* the sum of max_bytes, indexed by enum store_kind */
+    /* The part of reserved[STORE_FILE] that stays on the local disk despite tiered storage. */
+    uint64_t reserved_on_disk;
 };
 
 struct meta_account {
@@ -65,7 +68,7 @@ struct meta_account {
     uint64_t requests;                            /* audited API requests */
     uint64_t errors;
     uint64_t limit_refusals; /* API requests that a limit or a lack of resources has refused */
-    const char *last_limit;  /* a constant text about the last of those */
+    const char *last_limit;  /* A static description of the limit that caused the last such refusal. */
 };
 
 struct meta_stream {
@@ -182,12 +185,14 @@ struct meta_consumer *meta_consumer_load(struct meta_stream *, slice name, struc
 
 /* Returns true unless the consumer is marked `direct` or `sourcing`, to feed a mirror or source. */
 bool meta_consumer_is_public(const struct meta_consumer *);
-/* Returns whether it counts against max_consumers: it is public, or its metadata has JS_COUNTED_KEY. */
+/* Returns whether the consumer counts against max_consumers: it is public, or its metadata has
+ * JS_COUNTED_KEY. */
 bool meta_consumer_is_counted(const struct meta_consumer *);
 /* Returns the newest direct consumer that counts, if the stream exceeds max_consumers. Otherwise NULL. */
 struct meta_consumer *meta_surplus_consumer(const struct meta_stream *);
-/* Returns whether a former leader of the stream must delete it, because the next leader cannot count it: it
- * is direct, it counts, and hardening.limit_consumers is set. */
+/* Returns whether a former leader of the stream must delete the consumer, because the next leader cannot
+ * count it. That holds if it is direct, it counts against max_consumers, and hardening.limit_consumers is
+ * set. */
 bool meta_consumer_ends_with_lead(const struct meta_consumer *);
 /* Returns whether a leaf node counts as a client for JS_COUNTED_KEY (hardening.limit_consumers). */
 bool meta_charges_leaf_nodes(const struct meta_stream *);

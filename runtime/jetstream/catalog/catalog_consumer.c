@@ -109,7 +109,7 @@ static enum meta_verdict change(struct meta_consumer *c, struct consumer_config 
     return META_CHANGED;
 }
 
-/* What only a new one is asked: can there be a folder of that name? */
+/* Checks that the name of a new consumer can be a directory name. */
 static bool check_name(slice name, bool durable, struct js_failure *f)
 {
     if (durable && name.len > JS_NAME_MAX)

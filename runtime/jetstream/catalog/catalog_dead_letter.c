@@ -1,6 +1,6 @@
-/* Would a dead letter come back to its own consumer? The check follows one subject through the account's
- * mappings, and through the transforms, republishing, mirrors and sources of its streams as they are now. A
- * loop that it cannot see, or that a later change closes, ends at DEAD_HOPS_MAX. */
+/* Checks whether a dead letter would come back to its own consumer. The check follows one subject through the
+ * account's mappings, and through the transforms, republishing, mirrors and sources of its streams as they
+ * are now. A loop that it cannot see, or that a later change closes, ends at DEAD_HOPS_MAX. */
 #include "interest/transform.h"
 #include "jetstream/config/consumer_settings.h"
 #include "jetstream/config/document.h"
@@ -9,7 +9,7 @@
 #include <midge/subject.h>
 #include <stdlib.h>
 
-#define STEPS_MAX 128 /* streams that the walk enters, which also bounds its depth */
+#define STEPS_MAX 128 /* The maximum number of streams that the walk enters, which also bounds its depth. */
 
 struct walk {
     const struct meta_stream *origin;
@@ -28,7 +28,8 @@ static bool is_consumed(const struct consumer_config *c, slice subject)
     return found;
 }
 
-/* Goes on with what the transform makes of the subject. *matched tells whether it applies. */
+/* Applies the transform to the subject and passes the result to `next`. Returns whether that leads to a loop.
+ * Sets `*matched` if the transform applies. */
 static bool transformed(struct walk *w, const struct meta_stream *s, struct subject_mapping how,
                         slice subject, step_fn next, bool *matched)
 {

@@ -15,7 +15,8 @@ bool meta_consumer_is_counted(const struct meta_consumer *c)
     return meta_consumer_is_public(c) || is_marked(&c->config);
 }
 
-/* Counts the consumers that do not fill mirrors or sources. With `claimed`, also those that only say so. */
+/* Counts the consumers that do not feed mirrors or sources. With `claimed`, it also counts those marked with
+ * JS_COUNTED_KEY, which a client created with `direct` or `sourcing`. */
 static uint64_t count_public(const struct meta_stream *s, bool claimed)
 {
     uint64_t count = 0;
@@ -26,7 +27,8 @@ static uint64_t count_public(const struct meta_stream *s, bool claimed)
     return count;
 }
 
-/* 0 or less: no limit. The stricter one of stream and account counts, the server's only without them. */
+/* Returns the effective max_consumers, where 0 or less means no limit. The stricter limit of the stream and
+ * the account applies, and the server's default only if neither has one. */
 static int64_t consumer_limit(const struct meta_stream *s, int64_t of_stream)
 {
     const struct js_account_limits *l = meta_account_limits(s->account, s->config.num_replicas);

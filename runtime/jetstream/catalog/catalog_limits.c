@@ -54,7 +54,7 @@ const struct js_account_limits *meta_account_limits(const struct meta_account *a
     return tier <= JS_REPLICAS_MAX && a->limits.has[tier] ? &a->limits.tier[tier] : NULL;
 }
 
-/* ------------------------------------------------------------------------------------------ what there is */
+/* ---- totals ---- */
 
 static size_t sum_of(int64_t replicas)
 {
@@ -89,7 +89,7 @@ struct meta_totals meta_account_totals(const struct meta_account *a, int64_t rep
     return all;
 }
 
-/* ------------------------------------------------------------------------------------------ what may be */
+/* ---- limits ---- */
 
 static int64_t add(int64_t a, int64_t b)
 {
@@ -97,7 +97,7 @@ static int64_t add(int64_t a, int64_t b)
     return __builtin_add_overflow(a, b, &sum) ? INT64_MAX : sum;
 }
 
-/* What a stream counts against the limits of its account: flat ones count each replica. */
+/* Returns the bytes that a stream counts against its account's limits. Flat limits count each replica. */
 static int64_t counted(const struct meta_account *a, int64_t replicas, int64_t bytes)
 {
     int64_t all;
@@ -106,10 +106,10 @@ static int64_t counted(const struct meta_account *a, int64_t replicas, int64_t b
     return __builtin_mul_overflow(bytes, replicas, &all) ? INT64_MAX : all;
 }
 
-/* The other streams under the same limits. */
+/* The totals of the account's other streams under the same limits. */
 struct others {
     int64_t streams;
-    int64_t bytes; /* reserved on the same kind of storage */
+    int64_t bytes; /* Their reserved bytes on the same kind of storage. */
 };
 
 static struct others count_others(const struct meta_account *a, const struct stream_config *c)
@@ -131,8 +131,8 @@ static struct others count_others(const struct meta_account *a, const struct str
     return o;
 }
 
-/* Is there room for `bytes` more, of which the server holds `on_disk`, `taken` of the account being in use? A
- * stream without a limit counts one byte. */
+/* Checks that `bytes` more fit the account's limit, of which `taken` is in use, and that `on_disk` more fit
+ * the server's limit. A stream without max_bytes counts as one byte. */
 static bool check_bytes(const struct meta_account *a, const struct js_account_limits *limits,
                         const struct stream_config *c, int64_t bytes, int64_t on_disk, int64_t taken,
                         struct js_failure *f)
@@ -143,7 +143,7 @@ static bool check_bytes(const struct meta_account *a, const struct js_account_li
     uint64_t server = (uint64_t)(memory ? o->max_memory : o->max_storage),
              reserved = a->meta->reserved[c->storage];
     bool fits = most < 0 || (taken <= most && counted(a, c->num_replicas, here) <= most - taken);
-    if (fits && o->clustered) /* placement knows the servers */
+    if (fits && o->clustered) /* In a cluster, placement checks the limits of the servers. */
         return true;
     if (fits && reserved <= server && (uint64_t)(bytes < 0 ? 1 : on_disk) <= server - reserved)
         return true;

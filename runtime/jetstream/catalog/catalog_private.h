@@ -48,7 +48,7 @@ bool meta_check_consumer_size(const struct consumer_config *old, const struct co
 /* Checks a new consumer against max_consumers and the rules of work queues. */
 bool meta_check_join(const struct meta_stream *, slice name, const struct consumer_config *,
                      struct js_failure *);
-/* Checks a restored consumer against those of these rules that no update can break. */
+/* Checks a restored consumer against those rules of meta_check_join that no later update can break. */
 bool meta_check_rejoin(const struct meta_stream *, const struct consumer_config *, struct js_failure *);
 /* Checks that the consumer's filters overlap no other consumer's, if the stream is a work queue. */
 bool meta_check_filters(const struct meta_stream *, slice name, const struct consumer_config *,

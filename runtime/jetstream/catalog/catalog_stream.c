@@ -34,7 +34,8 @@ struct stream_rules meta_stream_rules(const struct meta_account *a, const struct
 
 /* ------------------------------------------------------------------------------------------ rules */
 
-/* Filters are looked at last: their errors are those of making the stream. */
+/* Validates the filter of a mirror or source. This check runs late, and reports its error as a failure to
+ * create the stream. */
 static bool check_filter(const struct stream_source *s, const char *whose, struct js_failure *f)
 {
     return s->filter_subject.len == 0 || codec_subject_is_valid(s->filter_subject) ||
@@ -77,7 +78,8 @@ static bool check_source_count(const struct stream_config *c, size_t had, struct
            js_fail_text(f, JS_ERR_STREAM_INVALID_CONFIG, "a stream can have at most %d sources", SOURCES_MAX);
 }
 
-/* No folder can have a name with a zero byte in it. */
+/* Checks that the stream's name can be a directory name: it has no NUL byte, and would not share a directory
+ * with another stream. */
 static bool check_dir_name(const struct meta_account *a, const struct stream_config *c, struct js_failure *f)
 {
     if (!meta_check_twins(a->meta, &a->streams, c->name, JS_ERR_STREAM_CREATE, f))
@@ -86,7 +88,7 @@ static bool check_dir_name(const struct meta_account *a, const struct stream_con
            js_fail_text(f, JS_ERR_STREAM_CREATE, "%s", "error creating store for stream");
 }
 
-/* What a new stream can not be, before it is looked at closely. */
+/* Refuses the settings that a new stream cannot have. It runs before the full validation. */
 static bool check_start(const struct stream_config *c, struct js_failure *f)
 {
     if (c->sealed)
@@ -97,7 +99,7 @@ static bool check_start(const struct stream_config *c, struct js_failure *f)
                         "stream has no mirror but does have mirror direct");
 }
 
-/* -------------------------------------------------------------------------------------------- life */
+/* ---- lifecycle ---- */
 
 static bool reserve_subjects(struct meta_account *a, size_t more)
 {
@@ -183,7 +185,7 @@ struct meta_stream *meta_stream_restore(struct meta_account *a, struct stream_co
     return s;
 }
 
-/* Consumers that are outside of what the stream would allow. */
+/* Refuses new consumer_limits that existing consumers exceed, and names those consumers in the failure. */
 static bool check_consumer_limits(const struct meta_stream *s, const struct stream_config *next,
                                   struct js_failure *f)
 {
@@ -208,7 +210,8 @@ static bool check_consumer_limits(const struct meta_stream *s, const struct stre
                                         (int)out.len, names);
 }
 
-/* The one gets what the other had; there is room for the claims of *c. */
+/* Swaps the stream's configuration with `*c`, and updates the totals and the subject index. Room for the
+ * subjects of `*c` must have been reserved. */
 static void swap_config(struct meta_stream *s, struct stream_config *c)
 {
     struct meta_account *a = s->account;
@@ -234,7 +237,7 @@ bool meta_stream_update(struct meta_stream *s, struct stream_config *next, bool 
         !meta_check_stream_size(&s->config, next, f) || !meta_check_growth(a, &s->config, next, f) ||
         !check_consumer_limits(s, next, f) || !check_overlap(a, next, f))
         return false;
-    /* With room for the way back. */
+    /* Reserve room for the old subjects too, so that a revert cannot fail. */
     if (!reserve_subjects(a, next->subjects.count + s->config.subjects.count))
         return js_fail(f, JS_ERR_INSUFFICIENT_RESOURCES);
     swap_config(s, next);

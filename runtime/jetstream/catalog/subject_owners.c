@@ -3,8 +3,8 @@
 #include <midge/subject.h>
 #include <stdlib.h>
 
-/* Above this many subjects, indexing them and passing once over all claims is cheaper than a search for each.
- */
+/* Above this many subjects, indexing them and passing once over all owned subjects is cheaper than a search
+ * for each. */
 enum { FEW_SUBJECTS = 16 };
 
 static size_t fixed_of(slice subject)
@@ -27,7 +27,8 @@ static int by_beginning(const void *a, const void *b)
     return slice_cmp(beginning(a), beginning(b));
 }
 
-/* Twice the room: new ones are sorted behind the place that they will have. */
+/* Reserves twice the room, because subject_owners_add sorts the new entries in the spare half before it
+ * merges them. */
 bool subject_owners_reserve(struct subject_owners *c, size_t more)
 {
     size_t need = c->count + 2 * more, cap = c->cap + c->cap / 2;
@@ -69,7 +70,7 @@ void subject_owners_remove(struct subject_owners *c, const void *owner)
     c->count = kept;
 }
 
-/* The first whose beginning is not below that. */
+/* Returns the index of the first entry whose literal prefix is not less than `start`. */
 static size_t place_of(const struct subject_owners *c, slice start)
 {
     size_t low = 0, high = c->count;
@@ -83,8 +84,8 @@ static size_t place_of(const struct subject_owners *c, slice start)
     return low;
 }
 
-/* Returns the owner of a colliding claim among those that begin with `start` or, with `exactly`, have no
- * other beginning. */
+/* Returns another owner whose subject overlaps `subject`, or NULL. It searches the entries whose literal
+ * prefix starts with `start` or, with `exactly`, equals it. */
 static const void *clash_among(const struct subject_owners *c, slice start, bool exactly, slice subject,
                                const void *owner)
 {
@@ -101,14 +102,15 @@ static const void *clash_among(const struct subject_owners *c, slice start, bool
 static const void *clash_of_one(const struct subject_owners *c, slice subject, const void *owner)
 {
     size_t fixed = fixed_of(subject);
-    /* Patterns that begin like this subject, and go on with a wildcard. */
+    /* First search the patterns that share leading tokens with this subject and continue with a wildcard. */
     for (size_t i = 0; i < fixed; i++) {
         bool boundary = i == 0 || subject.ptr[i - 1] == '.';
         const void *other = boundary ? clash_among(c, slice_first(subject, i), true, subject, owner) : NULL;
         if (other != NULL)
             return other;
     }
-    /* Those that begin with all that is fixed of it: of a literal, only itself. */
+    /* Then search the entries that start with its whole literal prefix. For a literal subject, only an equal
+     * prefix can match. */
     return clash_among(c, slice_first(subject, fixed), fixed == subject.len, subject, owner);
 }
 

@@ -23,7 +23,7 @@ size_t usage_report_write(uint8_t body[USAGE_REPORT_MAX], const struct account_u
 
 /* Adds a report to a sum of reports. */
 void usage_report_add(struct usage_report *sum, const struct usage_report *);
-/* Makes such a sum the other servers' share of an account's usage. */
+/* Stores a sum of reports as the other servers' share of an account's usage. */
 void usage_report_apply(struct account_usage *, struct usage_report sum);
 
 #endif

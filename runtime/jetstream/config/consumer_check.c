@@ -11,7 +11,7 @@
 
 #define ACK_WAIT       (30 * SECOND)
 #define PIN_TIMEOUT    (120 * SECOND)
-#define FLOW_HEARTBEAT SECOND /* of consumers that acknowledge by flow control */
+#define FLOW_HEARTBEAT SECOND /* The heartbeat interval of consumers that acknowledge by flow control. */
 enum { MAX_WAITING = 512, MAX_ACK_PENDING = 1000, GROUP_NAME_MAX = 16 };
 
 struct consumer_check {
@@ -25,7 +25,7 @@ static bool deny(struct consumer_check *k, enum js_error error)
     return js_fail(k->failure, error);
 }
 
-/* Of rules that have no error of their own. */
+/* Fails with a generic error and the text, for rules that have no error code of their own. */
 static bool deny_config(struct consumer_check *k, const char *text)
 {
     return js_fail_text(k->failure, JS_ERR_STREAM_INVALID_CONFIG, "%s", text);
@@ -43,7 +43,7 @@ static bool insist(struct consumer_check *k, const char *text)
     return js_fail_text(k->failure, JS_ERR_PEDANTIC, "%s", text);
 }
 
-/* Negative numbers mean nothing: they become `none`. */
+/* Raises a value below `none` to `none`. In pedantic mode it fails with the text `must` instead. */
 static bool settle(struct consumer_check *k, int64_t *value, int64_t none, const char *must)
 {
     if (*value >= none)
@@ -89,7 +89,8 @@ static bool holds_backlog_of_copy(const struct consumer_check *k)
            k->rules->stream->retention == RETENTION_INTEREST;
 }
 
-/* What was left out follows the stream, then the server and the account. */
+/* Fills in omitted values from the stream's consumer limits, and then from the limits of the server and the
+ * account. */
 static bool settle_from_limits(struct consumer_check *k)
 {
     struct consumer_config *c = &k->c;
@@ -157,7 +158,8 @@ static bool check_replicas(struct consumer_check *k)
         return deny(k, JS_ERR_CONSUMER_REPLICAS_EXCEEDS_STREAM);
     if (k->c.num_replicas < 0)
         return deny(k, JS_ERR_REPLICAS_COUNT_CANNOT_BE_NEGATIVE);
-    /* Messages go when all consumers are done with them: that must be known wherever they are. */
+    /* With interest or work queue retention a message is removed when all consumers are done with it, so each
+     * stream replica needs the consumers' state. */
     if (stream->retention != RETENTION_LIMITS && k->c.num_replicas != 0 &&
         k->c.num_replicas != stream->num_replicas)
         return deny(k, JS_ERR_CONSUMER_REPLICAS_SHOULD_MATCH_STREAM);
@@ -308,7 +310,7 @@ static bool check_filters(struct consumer_check *k)
     return true;
 }
 
-/* What each way to start is called in errors, and what it needs. */
+/* For each deliver policy, its name in error texts and the fields that it requires. */
 static const struct start {
     const char *name;
     bool needs_sequence, needs_time, needs_filter;
@@ -345,7 +347,7 @@ static bool check_start(struct consumer_check *k)
     return true;
 }
 
-/* A whole number, not negative, with or without a percent sign. */
+/* Checks that sample_freq is a non-negative integer, with or without a percent sign. */
 static bool check_sampling(struct consumer_check *k)
 {
     slice s = k->c.sample_freq;

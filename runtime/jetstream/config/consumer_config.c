@@ -15,7 +15,7 @@ static void priority_refusal(struct codec_out *out, slice value)
     codec_out_put(out, value);
 }
 
-/* In meta.inf a configuration stands behind the time of creation and the name. */
+/* The contents of meta.inf, in which the configuration follows the creation time and the name. */
 struct consumer_document {
     struct consumer_config config;
     struct js_time created;

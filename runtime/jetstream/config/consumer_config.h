@@ -115,8 +115,8 @@ void consumer_meta_write(struct codec_out *, int64_t created, slice name, const 
 bool consumer_config_same_filters(const struct consumer_config *, const struct consumer_config *);
 /* Returns a hash of the filters, which is never 0. States store it, so it is the same in every release. */
 uint64_t consumer_config_filter_digest(const struct consumer_config *);
-/* Returns such a hash of all that decides whether a message is given up: the filters, max_deliver and the
- * midge.* settings. */
+/* Returns a stable nonzero hash of the settings that decide whether the consumer gives up on a message: the
+ * filters, max_deliver and the midge.* settings. */
 uint64_t consumer_config_rules_digest(const struct consumer_config *);
 
 #endif

@@ -10,7 +10,8 @@
 
 #define PREFIX SLICE_LIT("midge.")
 
-/* Each reader returns NULL, or what the value must be. After a failure it has changed nothing. */
+/* Parses a decimal number from 1 to `most`, and returns false for any other text. The readers of settings
+ * below return NULL, or an error text that says what the value must be. They change nothing on failure. */
 
 static bool read_number(slice text, uint32_t most, uint32_t *out)
 {
@@ -86,7 +87,8 @@ static const char *read_look_ahead(slice value, struct consumer_settings *s)
 
 static const char *read_dead_letter(slice subject, struct consumer_settings *s)
 {
-    /* The servers act on messages under these prefixes, and would act on a copy as on their own request. */
+    /* Servers act on messages under these prefixes, and would treat a dead letter there as a request from a
+     * server. */
     static const char *const reserved[] = {"$JS.", "$JSC.", "$SYS.", "$NRG.", "$MQTT.",
                                            "$GR.", "_GR_.", "_R_.",  "$LDS."};
     bool good = subject.len <= CONSUMER_SETTING_TEXT_MAX && codec_subject_is_valid(subject) &&
@@ -177,7 +179,8 @@ bool consumer_settings_read(const struct consumer_config *c, struct consumer_set
         if (is_pin || is_silence || !slice_starts(p->key, PREFIX))
             continue;
         const struct setting *s = find_setting(p->key);
-        /* With any other policy one ack would settle messages that were never delivered or copied. */
+        /* With any other ack policy, one ack would also cover messages that were never delivered or
+         * dead-lettered. */
         const char *why = s == NULL ? "is unknown; the keys are midge.order_by, midge.max_pending_per_key, "
                                       "midge.look_ahead, midge.dead_letter, midge.stop_key, "
                                       "midge.expire_after, midge.silence and midge.pin"
@@ -187,8 +190,8 @@ bool consumer_settings_read(const struct consumer_config *c, struct consumer_set
             ok = refuse(f, p, why);
         if (s != NULL && s->needs_order)
             needs_order = p;
-        if (s != NULL && s->needs_dead_letter &&
-            !slice_eq_str(p->value, "auto")) /* The commands add that one. */
+        /* The command-line tools add the value "auto", so it requires no dead-letter subject. */
+        if (s != NULL && s->needs_dead_letter && !slice_eq_str(p->value, "auto"))
             needs_dead_letter = p;
     }
     if (ok && needs_order != NULL && out->order_by == ORDER_BY_NOTHING)

@@ -9,7 +9,7 @@
 
 enum {
     CONSUMER_LOOK_AHEAD = 65536,     /* the default of midge.look_ahead */
-    CONSUMER_SETTING_MAX = 1000000,  /* of midge.look_ahead and midge.max_pending_per_key */
+    CONSUMER_SETTING_MAX = 1000000,  /* The maximum of midge.look_ahead and midge.max_pending_per_key. */
     CONSUMER_KEY_TOKENS = 64,        /* the highest token that midge.order_by may name */
     CONSUMER_SETTING_TEXT_MAX = 1024 /* bytes of a header name or a dead-letter subject */
 };
@@ -18,10 +18,10 @@ enum consumer_order_by { ORDER_BY_NOTHING, ORDER_BY_SUBJECT, ORDER_BY_TOKENS, OR
 
 struct consumer_settings {
     enum consumer_order_by order_by;
-    uint32_t per_key;     /* unacknowledged messages of one key */
+    uint32_t per_key;     /* The maximum number of unacknowledged messages of one key. */
     uint32_t look_ahead;  /* messages that may wait for their keys */
     uint64_t tokens;      /* ORDER_BY_TOKENS: bit 0 is the first token */
-    slice header;         /* ORDER_BY_HEADER */
+    slice header;         /* The header name for ORDER_BY_HEADER. */
     slice dead_letter;    /* empty: there is none */
     bool keyed;           /* `dead_letter` ends in CONSUMER_KEY_PLACEHOLDER */
     bool stop_key;        /* a dead letter holds its key until it is redriven or released */

@@ -14,7 +14,7 @@ static bool same_start_time(const struct consumer_config *a, const struct consum
            (!a->has_opt_start_time || js_time_cmp(a->opt_start_time, b->opt_start_time) == 0);
 }
 
-/* The first member that has changed and must not, as a reason; NULL: none. */
+/* Returns the error text for the first immutable field that the update changes, or NULL. */
 static const char *forbidden(const struct consumer_config *old, const struct consumer_config *next)
 {
     if (old->deliver_policy != next->deliver_policy)
@@ -100,7 +100,8 @@ uint64_t consumer_config_rules_digest(const struct consumer_config *c)
     const struct hash_key key = {{consumer_config_filter_digest(c),
                                   c->max_deliver > 0 ? (uint64_t)c->max_deliver : 0,
                                   js_metadata_settings_digest(&c->metadata), 0}};
-    return hash64(&key, slice_ptr(SLICE_EMPTY), 0) >> 16 | 1; /* A remark holds no more than a sequence. */
+    /* The digest is stored in a field that is only as wide as a sequence number. */
+    return hash64(&key, slice_ptr(SLICE_EMPTY), 0) >> 16 | 1;
 }
 
 bool consumer_config_same_filters(const struct consumer_config *a, const struct consumer_config *b)

@@ -1,5 +1,6 @@
-/* copy_rules.h: what the server's own copies of a message do with its control headers, and how the limits of
- * the receiving stream apply to them. The tables are in copy_rules.c. Pure functions; any thread. */
+/* copy_rules.h: how the server treats control headers when it derives a message from another (for a schedule,
+ * source, mirror, republish, dead letter or delete marker), and how the limits of the receiving stream apply
+ * to such messages. The tables are in copy_rules.c. Pure functions; any thread. */
 #ifndef JETSTREAM_CONFIG_COPY_RULES_H
 #define JETSTREAM_CONFIG_COPY_RULES_H
 
@@ -10,22 +11,25 @@ enum copy_kind {
     COPY_SCHEDULE,
     COPY_SOURCE,
     COPY_MIRROR,
-    COPY_REPUBLISH, /* as a listening stream stores it */
+    COPY_REPUBLISH, /* A republished message, as a stream that listens on its subject stores it. */
     COPY_DEAD_LETTER,
-    COPY_REDRIVE, /* of a dead letter */
+    COPY_REDRIVE, /* A dead letter that is redriven. */
     COPY_MARKER,  /* a delete marker, which stands in for an expired message */
     COPY_KINDS
 };
 
 #define COPY_PREFIX "Midge-Original-"
-enum copy_action { COPY_KEEP, COPY_DROP, COPY_RENAME /* by COPY_PREFIX */ };
+enum copy_action { COPY_KEEP, COPY_DROP, COPY_RENAME /* The header name gets the prefix COPY_PREFIX. */ };
 
-/* Returns what the copy does with a header line. Only COPY_REPUBLISH needs the receiving stream `to`. */
+/* Returns what happens to a header line in a derived message of this kind. Only COPY_REPUBLISH needs the
+ * receiving stream `to`. */
 enum copy_action copy_action_for(enum copy_kind, slice line, const struct stream_config *to);
-/* Appends the lines that the copy keeps, byte for byte. Returns true if it has left one out. */
+/* Appends the header lines that a derived message of this kind keeps, byte for byte. Returns true if it has
+ * left one out. */
 bool copy_header_lines(struct codec_out *, enum copy_kind, slice lines, const struct stream_config *to);
 
-/* The exceptions from the limits for a client's message. A seal and the quotas have none. */
+/* How a derived message is exempt from the limits for a client's message. A sealed stream and the quotas
+ * allow no exemption. */
 struct copy_limits {
     bool body_only;    /* max_msg_size does not count the headers */
     bool never_evicts; /* a full stream refuses it, whatever the discard policy */

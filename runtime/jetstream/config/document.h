@@ -2,7 +2,9 @@
  * their strings and arrays.
  *
  * A document's first field is `void *memory`, the single heap block that holds them. A zeroed document is
- * empty. The functions may be called on any thread. */
+ * empty. The functions may be called on any thread.
+ *
+ * Tests: test_js_documents */
 #ifndef JETSTREAM_DOCUMENT_H
 #define JETSTREAM_DOCUMENT_H
 

@@ -32,7 +32,7 @@ const char *js_error_text(enum js_error error)
     return find(error)->text;
 }
 
-/* Append what fits; of a character that does not fit whole, nothing. */
+/* Appends as much of `s` to the failure's text as fits, without splitting a UTF-8 character. */
 static void append(struct js_failure *f, slice s)
 {
     size_t len = strlen(f->text), room = JS_FAILURE_TEXT - 1 - len;
@@ -45,7 +45,8 @@ static void append(struct js_failure *f, slice s)
     f->text[len + s.len] = 0;
 }
 
-/* The template with its first placeholders replaced; those for which there is nothing stay. */
+/* Sets the failure to the error's description, with its first `count` placeholders replaced by `parts`.
+ * Further placeholders stay. Returns false. */
 static bool fill(struct js_failure *f, enum js_error error, const slice *parts, size_t count)
 {
     const char *rest = js_error_text(error);

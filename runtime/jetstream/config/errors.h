@@ -1,7 +1,9 @@
 /* errors.h: the errors of the JetStream API, as clients receive them.
  *
  * A function that can refuse a request takes a struct js_failure, fills it in with one of the functions
- * below, and returns false. The functions do not allocate, and may be called on any thread. */
+ * below, and returns false. The functions do not allocate, and may be called on any thread.
+ *
+ * Tests: test_js_errors */
 #ifndef JETSTREAM_ERRORS_H
 #define JETSTREAM_ERRORS_H
 

@@ -2,7 +2,7 @@
 
 enum { TEXT_MAX = 128 };
 
-/* The string that a JSON text is; one that is too long loses its end. */
+/* Decodes a JSON string into `buf`. A value longer than TEXT_MAX is truncated. */
 static slice text_of(slice value, char buf[3 * TEXT_MAX])
 {
     struct codec_json_token string = {.text = value};

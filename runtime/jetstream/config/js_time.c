@@ -8,8 +8,9 @@
 #include <midge/quote.h>
 #include <time.h>
 
-#define ZERO_SECONDS INT64_C(-62135596800)       /* 0001-01-01T00:00:00Z */
-#define LAYOUT       "2006-01-02T15:04:05Z07:00" /* what Go calls the form of these texts */
+#define ZERO_SECONDS INT64_C(-62135596800) /* 0001-01-01T00:00:00Z */
+/* Go's layout string for RFC 3339, which its error texts quote. */
+#define LAYOUT "2006-01-02T15:04:05Z07:00"
 
 int64_t js_time_ns(struct js_time t)
 {

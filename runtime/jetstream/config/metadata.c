@@ -46,8 +46,8 @@ static slice digit(int level)
     return slice_make(digits + level, 1);
 }
 
-/* `own`, sorted, takes the place of members with the same keys. Members are sorted by key, as they are
- * written. */
+/* Merges the sorted pairs `own` into the sorted map, replacing entries with the same keys. Returns the new
+ * array, which the caller frees, or NULL on allocation failure. */
 static struct codec_json_pair *merge(struct codec_json_map *map, const struct codec_json_pair *own,
                                      size_t count)
 {
@@ -152,7 +152,8 @@ const struct codec_json_pair *js_metadata_next_omitted(const struct codec_json_m
     return NULL;
 }
 
-/* An application that pins its own settings knows nothing of a recovery from a tier, and must not end it. */
+/* Returns whether a pinned key that the request omits is kept. An application that pins its own settings
+ * knows nothing of a recovery from a tier, so its update must not end that recovery. */
 static bool stays(const struct codec_json_map *request, slice key)
 {
     return !has_key(request, SLICE_LIT(JS_PIN_KEY)) ||

@@ -30,15 +30,15 @@ struct codec_json_pair *js_metadata_for_reply(struct codec_json_map *map, slice 
 /* Marks a consumer that counts against max_consumers although it is `direct` or `sourcing`, because a client
  * has created it. The key is stored, so it outlasts a restart and a change of meta leader. */
 #define JS_COUNTED_KEY "_nats.counted"
-/* Adds that key. The result is as for js_metadata_for_storage. */
+/* Adds JS_COUNTED_KEY to the map. The result is as for js_metadata_for_storage. */
 struct codec_json_pair *js_metadata_mark_counted(struct codec_json_map *map);
 
-/* With the value "true", the keys that begin with "midge." outlast each update that does not name this key.
- */
+/* If this key has the value "true", the keys that begin with "midge." survive each update that does not name
+ * this key. */
 #define JS_PIN_KEY "midge.pin"
 /* Returns a hash of the midge.* keys and their values, which is the same in every release. */
 uint64_t js_metadata_settings_digest(const struct codec_json_map *);
-/* Returns false if the metadata gives that key another value than "true" or "false". */
+/* Returns false if the metadata gives JS_PIN_KEY a value other than "true" or "false". */
 bool js_metadata_pin_is_valid(const struct codec_json_map *);
 /* Returns false if the value of PROBLEM_SILENCE_KEY (base/problem.h) names a problem that cannot be silenced.
  */

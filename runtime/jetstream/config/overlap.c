@@ -4,7 +4,8 @@
 
 #include <stdlib.h>
 
-/* A list whose subjects take more steps than this on average has wildcards that cross. */
+/* If the subjects take more steps than this on average, the list has wildcards in different positions, and
+ * overlap_suspects is used to prefilter it. */
 enum { USUAL_STEPS = 32, SPARE_STEPS = 1000 };
 
 enum overlap overlap_find(const slice *subjects, size_t count, subject_relation relation, size_t *work,

@@ -19,7 +19,7 @@ struct sorting {
     struct shape shapes[OVERLAP_SHAPES_MAX];
     size_t shape_count;
     uint8_t *shape_of; /* for each subject */
-    uint64_t *hashes;  /* room for one of each subject */
+    uint64_t *hashes;  /* Scratch space for one hash for each subject. */
     bool *suspects;
 };
 

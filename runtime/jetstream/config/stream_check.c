@@ -41,7 +41,8 @@ static bool check_replicas(struct stream_check *k)
     return k->c.num_replicas > 0 || js_fail(k->failure, JS_ERR_REPLICAS_COUNT_CANNOT_BE_NEGATIVE);
 }
 
-/* A limit that was left out, or that makes no sense, is none. */
+/* Turns an omitted or negative limit into -1, which means no limit. Pedantic mode refuses a value below
+ * -1. */
 static bool settle_limit(struct stream_check *k, int64_t *limit, const char *must)
 {
     if (*limit < -1 && k->rules->pedantic)
@@ -66,7 +67,7 @@ static bool check_limits(struct stream_check *k)
     return ok;
 }
 
-/* How long ids of messages are remembered unless the configuration says so. */
+/* Fills in the default duplicate window, bounded by the server's limit and by max_age. */
 static bool settle_window(struct stream_check *k)
 {
     struct stream_config *c = &k->c;
@@ -135,7 +136,8 @@ static bool check_counter(struct stream_check *k)
     return true;
 }
 
-/* Markers and schedules are roll-ups of their subjects, which need the right to purge. */
+/* Enables rollups and purges, which delete markers and schedules need because they roll up their subjects.
+ * Pedantic mode refuses instead. */
 static bool settle_rollup(struct stream_check *k, const char *must)
 {
     if (k->c.allow_rollup_hdrs || k->c.sealed)
@@ -162,7 +164,7 @@ static bool check_markers(struct stream_check *k)
     return settle_rollup(k, "subject delete marker cannot be set if roll-ups are disabled");
 }
 
-/* Members that exclude one another. */
+/* Checks the settings that exclude or require one another. */
 static bool check_features(struct stream_check *k)
 {
     struct stream_config *c = &k->c;

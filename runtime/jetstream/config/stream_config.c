@@ -4,7 +4,7 @@
 #include "jetstream/config/document.h"
 #include "jetstream/config/fields.h"
 
-/* ------------------------------------------------------------------------------------ its parts */
+/* ---- nested objects ---- */
 
 static const struct codec_json_field mapping_rows[] = {
     FIELD(struct subject_mapping, src, CODEC_JSON_T_STRING, KEEP),
@@ -88,7 +88,7 @@ static void compression_refusal(struct codec_out *out, slice value)
     codec_out_put(out, slice_make(sentence, codec_json_error_text(&error, value, sentence)));
 }
 
-/* ----------------------------------------------------------------------------------- the whole */
+/* ---- the configuration ---- */
 
 #define S struct stream_config
 static const struct codec_json_field rows[] = {

@@ -8,7 +8,9 @@
  * moves it, stream_config_copy duplicates it, and stream_config_free frees it. A zeroed struct is empty.
  * To edit one, change the slices of a shallow copy and pass that to stream_config_copy.
  *
- * The functions may be called on any thread. */
+ * The functions may be called on any thread.
+ *
+ * Tests: test_js_config, test_stream_fields */
 #ifndef JETSTREAM_STREAM_CONFIG_H
 #define JETSTREAM_STREAM_CONFIG_H
 

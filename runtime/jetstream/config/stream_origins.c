@@ -51,7 +51,8 @@ static bool find_overlap(struct stream_check *k, const struct stream_source *s, 
     return found != OVERLAP_TOO_MUCH || refuse(k, "too many subjects, sources or transforms" JS_WORK_TEXT);
 }
 
-/* A consumer that was made for it says itself where to begin and what to take. */
+/* Returns whether the origin's `consumer`, if any, is valid. An existing consumer has its own start and
+ * filter, so the mirror or source must not set them. */
 static bool has_good_consumer(const struct stream_source *s)
 {
     return !s->has_consumer ||
@@ -59,7 +60,8 @@ static bool has_good_consumer(const struct stream_source *s)
             s->opt_start_seq == 0 && !s->has_opt_start_time && s->filter_subject.len == 0);
 }
 
-/* Messages of the origin that we can see must fit in. */
+/* Returns whether this stream's max_msg_size admits the largest message of the origin. An unknown origin
+ * (NULL) passes. */
 static bool has_room(const struct stream_check *k, const struct stream_config *origin)
 {
     return origin == NULL || k->c.max_msg_size <= 0 || origin->max_msg_size <= 0 ||
@@ -68,7 +70,7 @@ static bool has_room(const struct stream_check *k, const struct stream_config *o
 
 /* --------------------------------------------------------------------------------------- mirrors */
 
-/* What a mirror can not have, for it is a copy. */
+/* Returns the error for the first setting that a mirror cannot have, or JS_OK. */
 static enum js_error excluded_by_mirror(const struct stream_config *c)
 {
     if (c->first_seq > 0)
@@ -127,7 +129,7 @@ bool check_mirror(struct stream_check *k)
     const struct stream_config *origin = find(k, c->mirror.name);
     if (!k->rules->restored && !has_room(k, origin))
         return js_fail(k->failure, JS_ERR_MIRROR_MAX_MESSAGE_SIZE_TOO_BIG);
-    /* Clients ask the origin directly by its name: the mirror helps to answer if the origin does. */
+    /* A mirror responds to direct gets under its origin's name, so it follows the origin's allow_direct. */
     if (origin != NULL && k->rules->pedantic && c->mirror_direct != origin->allow_direct)
         return refuse_pedantic(k, "origin stream has direct get set, mirror has it disabled");
     if (origin != NULL)
@@ -142,7 +144,8 @@ static slice or_all(slice subject)
     return subject.len == 0 ? SLICE_LIT(">") : subject;
 }
 
-/* The n-th thing that a source takes, as a mapping: its filter is one that changes nothing. */
+/* Returns the source's i-th subject transform. A source without transforms has one, made from its filter,
+ * that changes nothing. */
 static struct subject_mapping taken(const struct stream_source *s, size_t i)
 {
     if (s->subject_transforms.count == 0)
@@ -176,7 +179,7 @@ static int cmp_source(const struct stream_source *a, const struct stream_source 
     return c != 0 ? c : (na > nb) - (na < nb);
 }
 
-/* Pointers to sources of one array, whose order decides among equals. */
+/* Compares pointers to the sources of one array. Equal sources keep their order in that array. */
 static int by_source(const void *a, const void *b)
 {
     const struct stream_source *x = *(const struct stream_source *const *)a,
@@ -193,7 +196,8 @@ static int by_origin(const void *a, const void *b)
     return c != 0 ? c : (x > y) - (x < y);
 }
 
-/* The first source that is like one before it; the array's end when none is, NULL without memory. */
+/* Returns the first source that duplicates an earlier one, or with `consumers` one that names the same
+ * consumer. Returns the array's end if there is none, and NULL on allocation failure. */
 static const struct stream_source *first_double(const struct stream_config *c, bool consumers)
 {
     const struct stream_source *all = c->sources.items, *first = all + c->sources.count;
@@ -261,8 +265,9 @@ bool check_sources(struct stream_check *k)
 
 /* --------------------------------------------------------------------- other accounts and domains */
 
-/* Would what the origin delivers under this prefix be taken in by the origin again? Only a subject that ends
- * in ">" can match another one with tokens put before it. */
+/* Returns whether the origin's `subject` would capture the messages that the origin delivers under this
+ * prefix. Only a subject that ends in ">" can match itself with a prefix added. Clears `*ok` on allocation
+ * failure. */
 static bool returns(slice prefix, slice subject, bool *ok)
 {
     if (subject.ptr[subject.len - 1] != '>')
@@ -277,7 +282,7 @@ static bool returns(slice prefix, slice subject, bool *ok)
     return collides;
 }
 
-/* Against the subjects of one origin that we can see. */
+/* Checks the deliver prefix against the subjects of one origin in this account. */
 static bool check_deliver_prefix(struct stream_check *k, slice prefix, const struct stream_source *origin)
 {
     const struct stream_config *o = origin->has_external ? NULL : find(k, origin->name);
@@ -294,7 +299,8 @@ static bool check_deliver_prefix(struct stream_check *k, slice prefix, const str
     return spend(k, o->subjects.count);
 }
 
-/* The mirror, or else the sources: the n-th place where messages come from, NULL behind the last. */
+/* Returns the stream's i-th origin, which is its mirror or else one of its sources, or NULL after the
+ * last. */
 static const struct stream_source *origin_at(const struct stream_config *c, size_t i)
 {
     if (c->has_mirror)
@@ -350,12 +356,12 @@ bool check_prefixes(struct stream_check *k)
 
 /* ---------------------------------------------------------------------------------------- cycles */
 
-/* The streams from which messages may come, breadth first. */
+/* A breadth-first walk over the streams from which messages may come. */
 struct walk {
     const struct stream_config **queue;
     size_t next, count, cap;
-    struct names seen;   /* that stand or stood in the queue */
-    struct names passed; /* whose origins were looked at */
+    struct names seen;   /* The streams that have been queued. */
+    struct names passed; /* The streams whose origins have been examined. */
 };
 
 static bool enqueue(struct walk *w, const struct stream_config *c)
@@ -374,7 +380,7 @@ static bool enqueue(struct walk *w, const struct stream_config *c)
     return names_put(&w->seen, c->name, w);
 }
 
-/* Could a message that comes round once more pass the filter? */
+/* Returns whether a message on one of the stream's own subjects could pass the source's filter. */
 static bool lets_through(const struct stream_config *c, const struct stream_source *s)
 {
     for (size_t i = 0; i < c->subjects.count && s->filter_subject.len > 0; i++) {
@@ -384,7 +390,8 @@ static bool lets_through(const struct stream_config *c, const struct stream_sour
     return s->filter_subject.len == 0;
 }
 
-/* Look at the origins of one stream: true when one of them was passed before. */
+/* Queues the origins of one stream. Returns true if one of them has been examined before and so closes a
+ * cycle. Clears `*ok` on allocation failure. */
 static bool closes_cycle(struct stream_check *k, struct walk *w, const struct stream_config *c, bool *ok)
 {
     const struct stream_source *s;

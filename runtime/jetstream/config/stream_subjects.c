@@ -13,7 +13,8 @@ static slice all(void)
 
 /* -------------------------------------------------------------------------------------- subjects */
 
-/* Without answers a stream may listen to what servers say to one another, or else it would answer them. */
+/* Refuses subjects that overlap the JetStream or system API. Only a stream with no_ack may capture those,
+ * because its acks would be taken for replies. */
 static bool check_system_subjects(struct stream_check *k, slice s)
 {
     static const char *const ours[] = {"$JS.>", "$JSC.>", "$NRG.>"};
@@ -96,8 +97,8 @@ bool check_transform(struct stream_check *k)
            js_fail_text(k->failure, JS_ERR_STREAM_TRANSFORM_INVALID_DESTINATION, "%s", why);
 }
 
-/* "Everything to where it is" makes sense behind a transform of all that the stream takes: then it means the
- * transformed subject. */
+/* Returns whether a republish from ">" to ">" accompanies a subject transform of the stream's only subject.
+ * The republish then uses the transformed subject. */
 static bool is_implicit(const struct stream_config *c)
 {
     return slice_eq(c->republish.src, all()) && slice_eq(c->republish.dest, all()) &&

@@ -15,7 +15,7 @@ static bool may_remove_sealed(const struct stream_config *old, const struct stre
            (next->allow_msg_ttl && !old->allow_msg_ttl);
 }
 
-/* What an update would take back or turn round that must stay: the reason, or NULL. */
+/* Returns the error text for the first forbidden change in an update, or NULL. */
 static const char *forbidden(const struct stream_config *old, const struct stream_config *next)
 {
     if (old->storage != next->storage)
@@ -50,7 +50,7 @@ static const char *forbidden_feature(const struct stream_config *old, const stru
     return NULL;
 }
 
-/* A mirror may become a stream of its own, nothing else. */
+/* Returns whether the update leaves the mirror unchanged or removes it. No other change is allowed. */
 static bool keeps_mirror(const struct stream_config *old, const struct stream_config *next)
 {
     return !next->has_mirror ||

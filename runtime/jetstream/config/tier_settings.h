@@ -7,7 +7,7 @@
 
 /* Its value is ID/CHECKPOINT/LAST, as in struct tier_origin. */
 #define TIER_RECOVER_KEY "midge.tier.recover"
-/* With the value "true", a recovered stream becomes the only owner of its objects, for good. A
+/* With the value "true", a recovered stream becomes the only owner of its objects, permanently. A
  * number is tier_settings.seize. */
 #define TIER_TAKE_OVER_KEY "midge.tier.take_over"
 /* These are the members of tier_settings with the same names. A key with a number does not turn the tier on.

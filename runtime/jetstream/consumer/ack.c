@@ -3,9 +3,10 @@
 
 #include <midge/ack.h>
 
-/* ---- what an ack settles ---- */
+/* ---- applying acks ---- */
 
-/* Settles every exhausted and every pending message up to `seq`, and tells the stream of each. */
+/* Acknowledges every pending message up to `seq`, and every such message that has exhausted its deliveries.
+ * Notifies the stream if its retention depends on acks. */
 static void acknowledge_all(struct consumer *c, uint64_t dseq, uint64_t seq, int64_t now)
 {
     const struct consumer_state *s = state_of(c);
@@ -61,9 +62,9 @@ void acknowledge(struct consumer *c, uint64_t dseq, uint64_t seq, int64_t now)
         make_ready(c);
 }
 
-/* ---- one message from a client ---- */
+/* ---- acks from clients ---- */
 
-/* "50" and "50%": one ack in two. */
+/* Returns whether to sample this ack. A sample_freq of "50" or "50%" samples about every second one. */
 static bool is_sampled(const struct consumer *c)
 {
     slice text = c->config.sample_freq;
@@ -92,11 +93,12 @@ static void progress(struct consumer *c, uint64_t seq, int64_t now)
     bool was_delayed = e->b > waits.ts;
     c->progress_reports++;
     (void)decide(c, &waits, now);
-    if (was_delayed) /* by a NAK, so its timeout comes sooner now */
+    if (was_delayed) /* A NAK had delayed the message, so its timeout now comes sooner. */
         expect_ack(c, seq, now);
 }
 
-/* It comes back at that time, wherever it stands now. */
+/* Schedules the redelivery of a pending message in `wait` ns, and takes it out of the redelivery queue until
+ * then. */
 static void delay(struct consumer *c, uint64_t seq, int64_t wait, int64_t now)
 {
     int64_t ack_wait = ack_wait_of(c, seq), then = stamp_of(c, now) + span(wait) - ack_wait;
@@ -119,8 +121,9 @@ static bool is_outdated(const struct consumer *c, const struct codec_ack_reply *
             to->consumer_seq < remark_on(c, REMARK_REDRIVEN, to->stream_seq).a);
 }
 
-/* A plain consumer takes a late termination or progress report as the Go server does, since programs rely on
- * that. With ordering or dead letters it would act on a message that another worker has. */
+/* Returns whether to ignore a reply to an earlier delivery. An outdated NAK is always ignored. A plain
+ * consumer accepts a late termination or progress report as the Go server does, since programs rely on that.
+ * With ordering or dead letters, that would affect a message that another worker is processing. */
 static bool is_ignored(const struct consumer *c, const struct codec_ack_reply *to, enum codec_ack_kind kind)
 {
     bool strict = c->settings.dead_letter.len > 0 || c->settings.order_by != ORDER_BY_NOTHING;
@@ -149,7 +152,8 @@ bool consumer_takes_acks(const struct consumer_config *config)
     return config->ack_policy == CONSUMER_ACK_EXPLICIT || config->ack_policy == CONSUMER_ACK_ALL;
 }
 
-/* Returns the mark of a pending message, or 0. */
+/* Returns the special state of a pending message, such as CONSUMER_WAITING or CONSUMER_TERMINATED, or 0 if it
+ * has none. */
 static int64_t mark_of(const struct consumer *c, uint64_t seq)
 {
     const struct seqmap_entry *e =
@@ -159,9 +163,9 @@ static int64_t mark_of(const struct consumer *c, uint64_t seq)
     return e != NULL && consumer_is_mark(e->b) ? consumer_mark(e->b) : 0;
 }
 
-/* What was never delivered can not be settled, and such an ack gets no answer. After a crash that is also a
- * message that waits for its key again. A terminated message is settled by its dead letter alone, and a held
- * one by a release. */
+/* Applies an ack, and returns whether it gets a reply. An ack for a message that was never delivered is
+ * ignored without a reply. After a crash, that includes a message that waits for its key again. A terminated
+ * message is completed only by its dead letter, and a held message only by a release. */
 static bool take_ack(struct consumer *c, const struct codec_ack_reply *to, int64_t now)
 {
     int64_t mark = mark_of(c, to->stream_seq);
@@ -193,7 +197,7 @@ static void take_plain(struct consumer *c, const struct codec_ack_reply *to, sli
 static bool take_term(struct consumer *c, const struct codec_ack_reply *to, slice reason, int64_t now)
 {
     if (mark_of(c, to->stream_seq) == CONSUMER_EXHAUSTED)
-        return true; /* its dead letter is under way */
+        return true; /* The message's dead letter is already in flight. */
     if (c->settings.dead_letter.len == 0 || awaits_ack(c, to->stream_seq) == NULL)
         return take_ack(c, to, now);
     dead_letter(c, to->stream_seq, CONSUMER_TERMINATED, reason, now);
@@ -215,7 +219,7 @@ void consumer_ack(struct consumer *c, const struct consumer_request *r, int64_t 
     case CODEC_ACK_ACK:
         take_plain(c, &to, r->reply, now);
         return;
-    case CODEC_ACK_NEXT: /* what is asked for is the answer */
+    case CODEC_ACK_NEXT: /* The reply subject receives the requested messages instead of a confirmation. */
         take_plain(c, &to, SLICE_EMPTY, now);
         pull(c, &(struct consumer_request){.reply = r->reply, .data = ack.rest, .late = true}, now);
         return;

@@ -4,8 +4,8 @@
 #define ADVISORY "$JS.EVENT.ADVISORY.CONSUMER."
 #define TYPE     "io.nats.jetstream.advisory.v1."
 
-/* One on its way: begin, write the members, end. The longest member is a client's reason to terminate a
- * message. */
+/* An advisory that is being built: call `begin`, write the members, and call `end`. The longest member is a
+ * client's reason to terminate a message. */
 struct advisory {
     struct codec_json_writer w;
     struct codec_out out;
@@ -14,7 +14,8 @@ struct advisory {
     uint8_t text[4096];
 };
 
-/* false: nobody listens. */
+/* Starts an advisory with the members that all have in common. Returns false if its subject has no
+ * subscriber. */
 static bool begin(const struct consumer *c, struct advisory *a, const char *prefix, const char *type,
                   bool account, int64_t now)
 {

@@ -1,4 +1,4 @@
-/* Changes a consumer: update, pause and reset (semantics 13.12 to 13.14), and a step of the wall clock. */
+/* Changes a consumer: update, pause and reset (semantics 13.12 to 13.14). */
 #include "jetstream/consumer/consumer_private.h"
 
 /* ---- pause ---- */
@@ -34,7 +34,8 @@ static bool same_waits(const struct consumer_config *a, const struct consumer_co
            (bytes == 0 || memcmp(a->backoff.items, b->backoff.items, bytes) == 0);
 }
 
-/* Whoever listens there now has seen none of what is pending. */
+/* Redelivers the pending messages, because the subscribers of the new deliver subject have seen none of
+ * them. */
 static void move_to_new_subject(struct consumer *c, int64_t now)
 {
     bool failed;
@@ -60,10 +61,11 @@ void record_filters(struct consumer *c, int64_t now)
     uint64_t digest = consumer_config_filter_digest(&c->config), recorded = state_of(c)->filters;
     if (c->stream->config->retention != RETENTION_WORKQUEUE || digest == recorded)
         return;
-    /* A state without a digest is taken to have had these filters, so its entry skips nothing. */
+    /* A state without a filter digest is assumed to have had the current filters, so the entry skips no
+     * message. */
     const struct consumer_entry e = {
         .kind = CONSUMER_ENTRY_SKIPPED, .consumer = digest, .stream = recorded == 0 ? 1 : c->next};
-    (void)decide(c, &e, now); /* Such an entry cannot fail. */
+    (void)decide(c, &e, now); /* A SKIPPED entry cannot fail. */
 }
 
 /* Keeps the key index if the update leaves the keys alone, because building it reads every pending message.
@@ -83,7 +85,8 @@ static void update_settings(struct consumer *c, const struct consumer_config *ol
     warn_of_update(c, old);
 }
 
-/* A source whose filters change also takes the jobs of a work queue that its old filters passed over. */
+/* When the filters of a sourcing consumer on a work queue change, resets the consumer to its configured
+ * start, so that it also delivers the messages that its old filters skipped. */
 static void rewind_source(struct consumer *c, int64_t now)
 {
     uint64_t first = c->config.opt_start_seq > 0 ? c->config.opt_start_seq : 1;
@@ -103,11 +106,13 @@ void consumer_prepare_update(struct consumer *c, const struct consumer_config *n
         note_refiltered(c, now);
 }
 
-/* New filters apply from the stored cursor on. How far this leader has looked beyond it depends on timing. */
+/* Moves c->next back to the cursor in the durable state, from which new filters apply. How far this leader
+ * has searched beyond that cursor depends on timing. */
 static void return_to_stored_cursor(struct consumer *c, int64_t now)
 {
     c->next = stored_cursor(c);
-    if (c->next > state_of(c)->delivered.stream + 1) /* Retention goes by that sequence. */
+    /* Retention uses the delivered sequence, so it must be raised to the cursor. */
+    if (c->next > state_of(c)->delivered.stream + 1)
         (void)decide(c, &(struct consumer_entry){.kind = CONSUMER_ENTRY_SKIPPED, .stream = c->next}, now);
 }
 
@@ -140,7 +145,8 @@ void consumer_update(struct consumer *c, struct consumer_config *config, int64_t
         release_pin(c, NULL, now);
     if (!consumer_config_same_filters(&c->config, &old)) {
         filters_index(c);
-        (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
+        /* If the load fails, find_next reports the failure. */
+        (void)lasts_load(c, state_of(c)->lasts_through);
         count_restart(c);
         rewind_source(c, now);
     }
@@ -183,12 +189,13 @@ static bool may_start_at(const struct consumer *c, uint64_t seq, struct js_failu
     return js_fail_text(f, JS_ERR_CONSUMER_INVALID_RESET, "not allowed");
 }
 
-/* The removal of skipped messages must not outlast a crash that the reset does not. While the reset is being
- * written, `b` of its remark therefore leaves the sweep to the flush (consumer.c), and keeps them from
- * the acks of other consumers (consumer_needs). */
+/* Lets retention remove the messages that a reset has skipped. A crash must not undo the reset but keep the
+ * removals. So while the reset is not saved, this function only sets `b` in the REMARK_RESET. That flag keeps
+ * the messages (consumer_needs) until finish_reset starts their removal after the flush. */
 static void release_skipped(struct consumer *c, bool skips, bool written, int64_t now)
 {
-    uint64_t beyond = remark_on(c, REMARK_RESET, REMARK_ONLY).a; /* 0 would remove it; 1 has no effect */
+    /* A value of 0 would delete the remark, and 1 has no effect. */
+    uint64_t beyond = remark_on(c, REMARK_RESET, REMARK_ONLY).a;
     const struct remark owed = {REMARK_RESET, REMARK_ONLY, .a = beyond > 0 ? beyond : 1, .b = 1};
     if (skips && !(written && consumer_store_is_saved(c->store)) && remark(c, owed, now))
         set_timer(c, TIMER_FLUSH, now);
@@ -203,7 +210,7 @@ bool start_again(struct consumer *c, uint64_t at, int64_t now)
     c->next = at;
     members_free(c);
     redriven_reset(c);
-    (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
+    (void)lasts_load(c, state_of(c)->lasts_through); /* If the load fails, find_next reports the failure. */
     buf_free(&c->undo);
     buf_free(&c->undo_positions);
     seq_queue_free(&c->again);
@@ -211,8 +218,8 @@ bool start_again(struct consumer *c, uint64_t at, int64_t now)
     due_heap_free(&c->due);
     apply_settings(c);
     c->last_delivery = c->last_ack = STORE_TIME_NONE;
-    c->flow =
-        (struct flow){.window = c->flow.window}; /* an open request counts deliveries that are void now */
+    /* An outstanding flow control request covers deliveries that the reset has voided. */
+    c->flow = (struct flow){.window = c->flow.window};
     count_restart(c);
     make_ready(c);
     return written;
@@ -226,7 +233,8 @@ bool consumer_reset(struct consumer *c, uint64_t seq, int64_t now, uint64_t *at,
         return js_fail_text(f, JS_ERR_CONSUMER_INVALID_RESET, "not allowed");
     follow_epochs(c, now);
     uint64_t unneeded = consumer_needs_none_through(c);
-    /* How far this leader has looked beyond the stored cursor depends on timing. */
+    /* The default start is the stored cursor and not c->next, because how far this leader has searched
+     * depends on timing. */
     *at = seq > 0 ? seq : state_of(c)->pending.count == 0 ? stored_cursor(c) : consumer_floor(c) + 1;
     bool skips = *at > unneeded + 1 || remark_on(c, REMARK_REFILTERED, REMARK_ONLY).a > unneeded ||
                  remark_on(c, REMARK_RESET, REMARK_ONLY).b != 0;

@@ -11,7 +11,7 @@ void renew_pin(struct consumer *c, int64_t now)
 
 static void give_pin(struct consumer *c, struct request *r, int64_t now)
 {
-    if (r->group.len == 0) /* a request without a group is served, and pins nobody */
+    if (r->group.len == 0) /* A request without a group is served, but does not pin its client. */
         return;
     random_text(c, c->pin, PIN_ID);
     c->pinned_at = wall_of(c, now);
@@ -52,7 +52,8 @@ static enum turn pin_turn(const struct consumer *c, const struct request *r)
     return is_pinned(c) && memcmp(r->id, c->pin, PIN_ID) == 0 ? TURN_YES : TURN_NEVER;
 }
 
-/* Either threshold suffices; `pending` counts the message that is to go. */
+/* Returns true if the request has no overflow threshold, or if either threshold is reached. `pending`
+ * includes the message that is about to be delivered. */
 static bool overflows(const struct consumer *c, const struct request *r, uint64_t pending)
 {
     if (r->min_pending <= 0 && r->min_ack_pending <= 0)
@@ -72,7 +73,8 @@ static enum turn turn_of(const struct consumer *c, const struct request *r, bool
     return TURN_YES;
 }
 
-/* Those who are passed over go to the end, but keep their place among priorities. */
+/* Moves a skipped request to the end of the queue. Under the prioritized policy the request keeps its
+ * place. */
 static void pass_over(struct consumer *c, struct request *r)
 {
     if (c->config.priority_policy != PRIORITY_PRIORITIZED)

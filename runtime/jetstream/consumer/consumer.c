@@ -10,7 +10,8 @@
 #define INACTIVE_REPEAT   (30 * NS_PER_SECOND)
 #define FLOOR_CHECK       (60 * NS_PER_SECOND)
 
-/* While it runs, nobody is to be woken: the end of consumer_run says when. */
+/* The value of wake_requested during consumer_run. It suppresses calls of sink->wake, because consumer_run
+ * requests the next run when it ends. */
 #define RUNNING INT64_MIN
 
 void consumer_log(const struct consumer *c, int level, const char *fmt, ...)
@@ -31,8 +32,8 @@ void consumer_log(const struct consumer *c, int level, const char *fmt, ...)
 
 /* ---- the timer ---- */
 
-/* A time that moves away is not told: the call that comes too early finds nothing to do and says when to
- * come. */
+/* A deadline that moves later is not reported to the owner. The run that then comes too early finds nothing
+ * to do and requests the right time. */
 void set_timer(struct consumer *c, enum timer which, int64_t at)
 {
     c->timers[which] = at;
@@ -59,7 +60,7 @@ static void request_wake(struct consumer *c)
     c->sink->wake(c->ctx, next);
 }
 
-/* ---- what survives ---- */
+/* ---- durable state ---- */
 
 struct consumer_policy consumer_policy_of(const struct consumer_config *c, const struct stream_config *stream)
 {
@@ -121,7 +122,8 @@ bool decide(struct consumer *c, const struct consumer_entry *e, int64_t now)
 {
     enum store_rc rc = consumer_apply(c->store, e, wall_of(c, now));
     flush_soon(c, now);
-    if (consumer_is_dying(e->ts)) /* Its dead letter is about to be sent. */
+    /* The message's dead letter is about to be sent, so the state is flushed at once. */
+    if (consumer_is_dying(e->ts))
         set_timer(c, TIMER_FLUSH, now);
     if (rc != STORE_OK && rc != STORE_NOT_FOUND)
         consumer_log(c, 3, "could not keep its state: %s", store_rc_text(rc));
@@ -153,7 +155,7 @@ bool remark(struct consumer *c, struct remark r, int64_t now)
 uint64_t stored_cursor(const struct consumer *c)
 {
     uint64_t next = state_of(c)->delivered.stream + 1, passed = remark_on(c, REMARK_PASSED, REMARK_ONLY).a;
-    if (next < c->config.opt_start_seq) /* a power cut has taken its state */
+    if (next < c->config.opt_start_seq) /* A power cut has lost the consumer's state. */
         next = c->config.opt_start_seq;
     return passed > next ? passed : next;
 }
@@ -166,7 +168,8 @@ void apply_settings(struct consumer *c)
     dead_letters_restart(c);
 }
 
-/* Starts the sweep that a reset owes, once the state is written (release_skipped). */
+/* Once the state is saved, lets retention remove the messages that a reset has skipped (see
+ * release_skipped). */
 static void finish_reset(struct consumer *c, int64_t now)
 {
     const struct remark r = remark_on(c, REMARK_RESET, REMARK_ONLY);
@@ -176,7 +179,8 @@ static void finish_reset(struct consumer *c, int64_t now)
         set_timer(c, TIMER_FLUSH, now + MS);
         return;
     }
-    (void)remark(c, (struct remark){REMARK_RESET, REMARK_ONLY, .a = r.a}, now); /* or the sweep is repeated */
+    /* If clearing the flag fails, the removal is only repeated. */
+    (void)remark(c, (struct remark){REMARK_RESET, REMARK_ONLY, .a = r.a}, now);
     c->sink->settled(c->ctx, 0);
 }
 
@@ -201,7 +205,8 @@ static int64_t jitter(const struct consumer *c, int64_t from, int64_t range)
     return from + (int64_t)(r % (uint64_t)range);
 }
 
-/* Whoever is only told of a default gets a little more, so that not all of them end at once. */
+/* The timeout gets a random extension, so that many consumers do not expire at once. Only a push consumer
+ * with a configured threshold gets the exact value. */
 void set_inactive_after(struct consumer *c, int64_t now)
 {
     struct consumer_config *config = &c->config;
@@ -216,14 +221,14 @@ void set_inactive_after(struct consumer *c, int64_t now)
     set_timer(c, TIMER_INACTIVE, counts ? now + c->inactive_after : CONSUMER_IDLE);
 }
 
-/* The timer stays where it is, and looks at this when it fires. */
+/* The inactivity timer is not moved. check_inactive reads last_use when the timer fires. */
 void used(struct consumer *c, int64_t now)
 {
     c->last_use = now;
     c->unread = false;
 }
 
-/* Returns when the last ack that may still come is missed, or `now` if that is later. */
+/* Returns the time at which the last ack wait of the pending messages ends, but at most `now`. */
 static int64_t last_wait(const struct consumer *c, int64_t now)
 {
     const struct seqmap *pending = &state_of(c)->pending;
@@ -240,10 +245,11 @@ static void check_inactive(struct consumer *c, int64_t now)
 {
     if (c->inactive_after == 0 || (is_push(c) && c->bound))
         return;
-    int64_t from = dead_letters_count(c) > 0 ? now : c->last_use; /* its removal would lose them */
+    /* Deleting the consumer would lose the dead letters that are not stored yet. */
+    int64_t from = dead_letters_count(c) > 0 ? now : c->last_use;
     if (c->stream->config->retention == RETENTION_INTEREST && c->config.has_pause_until) {
         int64_t end = consumer_paused(c, now) ? now : monotonic_of(c->stream, paused_until(c));
-        from = end > from ? end : from; /* Its removal would drop the backlog. */
+        from = end > from ? end : from; /* Deleting a paused consumer would drop its backlog. */
     }
     if (!is_push(c)) {
         (void)waiting_sweep(c, false, now);
@@ -253,7 +259,8 @@ static void check_inactive(struct consumer *c, int64_t now)
         from = waited > from ? waited : from;
     }
     bool inactive = from + c->inactive_after <= now;
-    /* The leader of a cluster removes it, and may not have heard: then it is told again. */
+    /* In a cluster the meta leader deletes the consumer. The request may be lost, so the report is
+     * repeated. */
     set_timer(c, TIMER_INACTIVE, inactive ? now + INACTIVE_REPEAT : from + c->inactive_after);
     if (inactive)
         c->sink->inactive(c->ctx);
@@ -347,10 +354,11 @@ bool consumer_has_long_work(const struct consumer *c)
     return c->budget_spent || consumer_counting(c);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
-/* Messages also expire while the server is down. Where an ack removes its message, a gap can instead be that
- * of the last acks before a crash, so it counts only after a pause of max_age. */
+/* Returns true if undelivered messages may have expired while the server was down. Under interest or work
+ * queue retention, missing messages can also result from the last acks before a crash, so the consumer must
+ * have delivered nothing for max_age. */
 static bool may_have_missed_expiry(const struct consumer *c, int64_t now)
 {
     const struct consumer_state *s = state_of(c);
@@ -370,12 +378,12 @@ static void go_on(struct consumer *c, int64_t now)
         set_timer(c, TIMER_FLUSH, now);
     if (remarked(c, REMARK_SPENT)->count > 0)
         set_timer(c, TIMER_REDRIVE, now);
-    (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
+    (void)lasts_load(c, state_of(c)->lasts_through); /* If the load fails, find_next reports the failure. */
     apply_max_deliver(c, now);
     record_filters(c, now);
     if (has_filter(c) && c->stream->config->num_replicas > 1) /* The old leader may have missed an update. */
         note_refiltered(c, now);
-    if (state_of(c)->delivered_at != 0) /* under the previous leader */
+    if (state_of(c)->delivered_at != 0) /* The state has the time of the previous leader's last delivery. */
         c->last_delivery = state_of(c)->delivered_at;
     if (state_of(c)->acked_at != 0)
         c->last_ack = state_of(c)->acked_at;
@@ -413,7 +421,7 @@ struct consumer *consumer_new(const struct consumer_options *o, int64_t now)
     if (rc != STORE_OK) {
         if (o->why != NULL)
             *o->why = rc;
-        c->config = (struct consumer_config){0}; /* the caller's still */
+        c->config = (struct consumer_config){0}; /* The caller still owns the configuration. */
         consumer_free(c);
         return NULL;
     }

@@ -22,7 +22,10 @@
  * were full.
  *
  * All calls and callbacks run on the stream's thread. `now` and sink->wake are nanoseconds of the
- * monotonic clock. Timestamps, also those in the state and in entries, are nanoseconds of the Unix epoch. */
+ * monotonic clock. Timestamps, also those in the state and in entries, are nanoseconds of the Unix epoch.
+ *
+ * Tests: test_consumer_engine, test_consumer_model, test_consumer_redelivery, test_consumer_batch,
+ * test_consumer_lasts */
 #ifndef JETSTREAM_CONSUMER_H
 #define JETSTREAM_CONSUMER_H
 
@@ -43,8 +46,9 @@ struct consumer_entry;
 struct consumer_stream {
     const struct stream_config *config;
     struct store *store;
-    uint64_t visible;    /* the highest sequence that is durable or committed, and may be delivered */
-    uint64_t lost_from;  /* during a rollback: the first of the store's writes that it takes back; else 0 */
+    uint64_t visible; /* the highest sequence that is durable or committed, and may be delivered */
+    /* During a rollback, the position of the first store write that is undone; otherwise 0. */
+    uint64_t lost_from;
     int64_t created;     /* the stream's creation time, which identifies it */
     int64_t wall_offset; /* the wall clock minus the monotonic clock; a change needs a consumer_run */
     slice account;       /* the account's name */
@@ -79,7 +83,7 @@ enum consumer_verdict {
     CONSUMER_TAKEN,
     CONSUMER_NO_INTEREST,  /* `to` has no subscriber: the message was not delivered */
     CONSUMER_BACKPRESSURE, /* backpressure: the message is offered again after consumer_resume */
-    CONSUMER_FORBIDDEN,    /* of a dead letter: the configuration does not allow its subject */
+    CONSUMER_FORBIDDEN,    /* Only for dead letters: the configuration does not allow the subject. */
 };
 
 struct consumer_request;
@@ -87,11 +91,12 @@ struct consumer_request;
 /* How sink->dead_letter sends a message. */
 enum consumer_send {
     CONSUMER_SEND_COPY = 0, /* a dead letter, to which the account's mappings apply */
-    CONSUMER_SEND_UNMAPPED =
-        1, /* flag of a copy: they do not, because a publisher chose part of its subject */
-    CONSUMER_SEND_OVERDRAW =
-        2,                   /* flag of a copy: it may exceed the account's quota (STREAM_OVERDRAFT_REPLY) */
-    CONSUMER_SEND_CHECK = 4, /* flag of a copy: send nothing, and return whether `to` has a subscriber */
+    /* A flag for a dead letter: mappings do not apply, because a publisher chose part of its subject. */
+    CONSUMER_SEND_UNMAPPED = 1,
+    /* A flag for a dead letter: storing it may exceed the account's quota (STREAM_OVERDRAFT_REPLY). */
+    CONSUMER_SEND_OVERDRAW = 2,
+    /* A flag for a dead letter: send nothing, and return whether `to` has a subscriber. */
+    CONSUMER_SEND_CHECK = 4,
     CONSUMER_SEND_REQUEST = 8, /* a request to the JetStream API */
     CONSUMER_SEND_STORE = 16,  /* a redriven message for the consumer's own stream; it has no `to` */
     CONSUMER_SEND_REPLY = 32,  /* a reply to a client, which gets no reply subject */
@@ -102,7 +107,7 @@ struct consumer_message {
     slice to;      /* the subject to route by: the deliver subject, or a pull request's reply subject */
     slice subject; /* the subject that the client sees, under which the message is stored */
     slice reply;   /* the ack subject */
-    slice hdr;     /* the whole block, or empty */
+    slice hdr;     /* The whole header block, or empty. */
     slice data;
     uint64_t seq;
     unsigned how; /* for sink->dead_letter: enum consumer_send */
@@ -145,7 +150,8 @@ struct consumer_sink {
     /* Reports an entry that the consumer has applied, for replication. NULL if the consumer is not
      * replicated. */
     void (*decided)(void *ctx, const struct consumer_entry *);
-    /* The same for a remark. May be NULL. */
+    /* Reports a remark (an auxiliary record in the consumer's state) that the consumer has stored, for
+     * replication. May be NULL. */
     void (*remarked)(void *ctx, const struct remark *);
     /* Reports that a pull request has started or stopped waiting. NULL if the consumer is not replicated. */
     void (*waits)(void *ctx, slice reply, bool on);
@@ -243,7 +249,7 @@ void consumer_flow(struct consumer *, const struct consumer_request *, int64_t n
 /* Handles a reply to the dead letter of message `seq`. */
 void consumer_dead_letter_reply(struct consumer *, uint64_t seq, const struct consumer_request *,
                                 int64_t now);
-/* Reports that sink->dead_letter has accepted the copy, and could not send it later. */
+/* Reports that a dead letter which sink->dead_letter had accepted could not be sent after all. */
 void consumer_dead_letter_not_sent(struct consumer *, uint64_t seq, enum consumer_verdict, int64_t now);
 
 /* Handles a request on $JS.API.CONSUMER.REDRIVE.<stream>.<consumer> or, with `release`, on
@@ -262,8 +268,8 @@ void consumer_resume(struct consumer *);
  * one, which the caller frees. With interest retention the stream may then hold messages that no consumer
  * needs (stream_consumer_update removes them). */
 void consumer_update(struct consumer *, struct consumer_config *, int64_t now);
-/* Records in the state what a start needs if it finds that configuration. Call it before saving the
- * configuration. */
+/* Records in the state what a restart needs if it finds the configuration `next` on disk. Call it before
+ * saving that configuration. */
 void consumer_prepare_update(struct consumer *, const struct consumer_config *next, int64_t now);
 /* Pauses deliveries until that time. STORE_TIME_NONE or a past time resumes them. */
 void consumer_pause(struct consumer *, int64_t until, int64_t now);

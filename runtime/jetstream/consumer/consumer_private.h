@@ -32,7 +32,7 @@ enum timer {
     TIMER_READY,     /* something may be delivered */
     TIMER_ACK_WAIT,  /* a pending message may be due again */
     TIMER_REQUESTS,  /* a pull request expires or needs a heartbeat */
-    TIMER_HEARTBEAT, /* of a push consumer */
+    TIMER_HEARTBEAT, /* A push consumer's idle heartbeat is due. */
     TIMER_PAUSE,
     TIMER_PIN,
     TIMER_INACTIVE,
@@ -49,13 +49,14 @@ enum timer {
 /* A waiting pull request. */
 struct request {
     struct request *prev, *next;
-    int64_t left; /* messages that it still wants */
+    int64_t left; /* The number of messages that the request still wants. */
     int64_t delivered;
     int64_t bytes_left; /* 0: no limit */
     int64_t expires;    /* a time; 0: never */
     int64_t heartbeat;
     int64_t heartbeat_at;
-    int64_t acks_until;   /* with no_wait, the end of its wait at max_ack_pending; or 0 */
+    /* For a no_wait request, the time at which it stops waiting for acks at max_ack_pending; otherwise 0. */
+    int64_t acks_until;
     int64_t absent_since; /* when its reply subject lost its subscriber, while it is set aside */
     int64_t min_pending;
     int64_t min_ack_pending;
@@ -75,8 +76,10 @@ struct request {
 struct waiting {
     struct request *first, *last;
     int64_t count;
-    int64_t no_wait;        /* how many of the requests have no_wait */
-    struct request *absent; /* those that are set aside, the newest first; the counts leave them out */
+    int64_t no_wait; /* how many of the requests have no_wait */
+    /* The requests whose reply subject has lost its subscriber, newest first. `count` and `no_wait` exclude
+     * them. */
+    struct request *absent;
     int64_t absent_count;
     int64_t swept; /* when a full queue was last checked for dead requests */
 };
@@ -91,9 +94,9 @@ struct last_list {
     bool sets_start; /* a new consumer starts at the first entry, once the list is loaded */
 };
 
-/* The flow control state of a push consumer. */
-/* A second request at the end of a window. Its reply takes longer than that of the first by the time that the
- * link needs for the bytes between them, whatever else waits for the link. */
+/* A second flow control request, sent at the end of a window to measure the link. Its reply takes longer than
+ * the reply to the first request by the time that the link needs for the bytes between them, whatever else is
+ * queued for the link. */
 struct flow_probe {
     int64_t asked_at;
     int64_t between;    /* bytes */
@@ -103,11 +106,12 @@ struct flow_probe {
 };
 
 struct flow {
-    int64_t bytes;     /* delivered and not yet confirmed */
-    int64_t asked;     /* the part of `bytes` that the outstanding request covers */
-    int64_t window;    /* 0: no flow control */
-    int64_t asked_at;  /* when the last request was sent, or `bytes` has risen from 0 since */
-    int64_t fastest;   /* the shortest time in which a request was answered; 0: none was */
+    int64_t bytes;  /* delivered and not yet confirmed */
+    int64_t asked;  /* the part of `bytes` that the outstanding request covers */
+    int64_t window; /* 0: no flow control */
+    /* The time at which the last request was sent or, if that is later, at which `bytes` rose from 0. */
+    int64_t asked_at;
+    int64_t fastest;   /* The shortest round trip of a flow control request, or 0 before the first reply. */
     uint8_t id[4];     /* end of the outstanding request's subject */
     bool open;         /* a request is outstanding */
     bool queued;       /* the last reply has waited in a queue, so probes decide about the window */
@@ -120,9 +124,9 @@ struct consumer {
     const struct consumer_sink *sink;
     void *ctx;
     struct consumer_store *store;
-    const struct consumer_state *state; /* of `store` */
+    const struct consumer_state *state; /* The state inside `store`. */
     struct consumer_config config;
-    struct consumer_settings settings; /* of `config` */
+    struct consumer_settings settings; /* The midge settings, parsed from `config`. */
     int64_t created;
     bool is_new; /* no info has been written yet; `begun` is the starting position */
     struct consumer_position begun;
@@ -140,39 +144,44 @@ struct consumer {
     uint64_t next; /* stream sequence: everything below has been considered */
     struct last_list lasts;
     uint64_t ahead;             /* matches in next..counted that are not part of `lasts` */
-    uint64_t counted;           /* through this sequence */
-    struct store_cursor cursor; /* of the count that is running */
+    uint64_t counted;           /* The last stream sequence that `ahead` covers. */
+    struct store_cursor cursor; /* The position of the running count in the store. */
     bool counting;
     bool seeking;  /* seek_start has yet to succeed; the consumer is `counting` meanwhile */
     bool fetching; /* the store has returned STORE_AGAIN */
 
-    struct seq_queue again;   /* due for another delivery, in this order */
-    uint64_t removals_seen;   /* the stream's count at the last check_refiltered */
-    uint64_t last_queued;     /* the highest place in a REMARK_QUEUED */
+    struct seq_queue again;   /* The messages that are due for redelivery, in delivery order. */
+    uint64_t removals_seen;   /* The stream's number of removals at the last check_refiltered. */
+    uint64_t last_queued;     /* The highest queue position that a REMARK_QUEUED records. */
     struct seq_queue revived; /* exhausted messages that a raised max_deliver allows again */
-    bool revives;             /* the stream's retention allowed that when `revived` was filled */
+    bool revives;             /* The result of may_revive when `revived` was filled. */
     struct due_heap due;
-    int64_t stamp_offset;                 /* the delivery times in the state minus their monotonic times */
-    struct byte_buf undo, undo_positions; /* undo.c */
+    int64_t stamp_offset; /* the delivery times in the state minus their monotonic times */
+    /* The records with which undo.c restores the consumer after a rollback of the stream. */
+    struct byte_buf undo, undo_positions;
     struct {
         uint64_t mark; /* the store's `written` at the creation or the last reset, or 0 */
-        uint64_t next; /* where to go back to; 0: where the configuration says */
+        /* The sequence at which to restart after a rollback, or 0 to use the deliver policy. */
+        uint64_t next;
     } undo_start;
     uint64_t unchecked_from; /* pending messages from here on may have left the stream; UINT64_MAX: none */
 
-    struct order *order;       /* NULL: it is not ordered, or the index is yet to be built */
+    /* The key index. NULL if the consumer is not ordered, or the index is not built yet. */
+    struct order *order;
     struct dead_letters *dead; /* NULL: there has been no dead letter */
     struct redrive *redrive;   /* NULL: no redrive or release is running */
-    struct redriven *redriven; /* NULL: there has been none */
-    uint64_t redrive_requests; /* numbers their requests */
+    struct redriven *redriven; /* NULL until the first redrive. */
+    uint64_t redrive_requests; /* A counter that numbers the requests which redrives send. */
     int64_t
         no_redrive_since; /* the wall time at which a redrive last deleted a letter, or this leader began */
     uint64_t evicted;     /* messages that a limit has removed without a dead letter, under this leader */
-    int64_t log_eviction_at[2]; /* no notice, and no warning, reports more of them before this time */
-    struct names members;       /* of a shared subscription, by reply subject; members.c */
-    uint64_t expired_through;   /* no pending message up to this sequence is left to expire */
-    struct codec_out original;  /* the restored headers of the last redriven message */
-    bool unread;                /* no client has used the consumer since its backlog was reported */
+    /* The earliest times of the next notice and the next warning about such removals. */
+    int64_t log_eviction_at[2];
+    /* The members of an MQTT shared subscription, by reply subject (members.c). */
+    struct names members;
+    uint64_t expired_through;  /* no pending message up to this sequence is left to expire */
+    struct codec_out original; /* the restored headers of the last redriven message */
+    bool unread;               /* no client has used the consumer since its backlog was reported */
 
     struct waiting waiting;
     uint8_t pin[PIN_ID];
@@ -259,13 +268,15 @@ static inline bool is_at_ack_limit(const struct consumer *c)
     int64_t most = c->config.max_ack_pending;
     return most > 0 && consumer_state_unacked(state_of(c)) >= (uint64_t)most;
 }
-/* Messages may still wait after an update has removed midge.order_by. */
+/* Returns true if deliveries go through the key index. Messages may still be parked there after an update has
+ * removed midge.order_by. */
 static inline bool is_ordered(const struct consumer *c)
 {
     return c->settings.order_by != ORDER_BY_NOTHING ||
            (state_of(c)->waiting > 0 && c->config.ack_policy == CONSUMER_ACK_EXPLICIT);
 }
-/* A revived message would come after later ones of its key. */
+/* Returns true if a raised max_deliver may redeliver exhausted messages. An ordered consumer must not,
+ * because such a message would follow later messages of its key. */
 static inline bool may_revive(const struct consumer *c)
 {
     return keeps_interest(c) && c->settings.order_by == ORDER_BY_NOTHING;
@@ -274,7 +285,8 @@ static inline bool may_revive(const struct consumer *c)
 /* ---- consumer.c: lifecycle and timers ---- */
 /* Reads the settings from the configuration, and derives again what depends on them or on the whole state. */
 void apply_settings(struct consumer *);
-/* Takes in queued removals and a changed retention. An input calls this first if it counts or delivers. */
+/* Applies queued removals, a rollback and a changed retention of the stream. An input calls this first if it
+ * counts or delivers. */
 void catch_up(struct consumer *, int64_t now);
 /* Moves the consumer back if its stream was rolled back, and records the stream's term (epochs.c). */
 void follow_epochs(struct consumer *, int64_t now);
@@ -290,7 +302,8 @@ static inline void make_ready(struct consumer *c)
 {
     set_timer(c, TIMER_READY, CONSUMER_NOW);
 }
-/* Like decide, for a remark. Does nothing if the state has it already. */
+/* Stores a remark (an auxiliary record) in the state and passes it to sink->remarked, unless the state has it
+ * already. Returns false if the store refused it. */
 bool remark(struct consumer *, struct remark, int64_t now);
 /* Returns the sequence at which the consumer goes on according to its state. */
 uint64_t stored_cursor(const struct consumer *);
@@ -320,7 +333,7 @@ uint64_t choose_start_again(struct consumer *);
 /* Returns whether choose_start may have left the consumer before its start time, because a tier had to
  * download an index first. */
 bool start_may_be_early(const struct consumer *);
-/* Moves such a consumer to its start time. Returns false if it has to wait. */
+/* Moves a consumer for which start_may_be_early holds to its start time. Returns false if it has to wait. */
 bool seek_start(struct consumer *, int64_t now);
 /* Moves a new consumer from its provisional start to the real one. */
 void raise_start(struct consumer *, uint64_t start, int64_t now);
@@ -340,7 +353,8 @@ static inline bool in_lasts(const struct consumer *c)
 uint64_t lasts_next(struct consumer *);
 /* Takes a delivered or removed message off the list, if it is there. */
 void lasts_remove(struct consumer *, uint64_t seq);
-/* Does the same for a removed message, and keeps its predecessor off later lists. */
+/* Takes a removed message off the list, and keeps the previous message of its subject off lists that are
+ * loaded later. */
 void lasts_note_removal(struct consumer *, uint64_t seq, int64_t now);
 /* Removes from the list all messages that the store no longer has. */
 void lasts_check(struct consumer *);
@@ -356,7 +370,7 @@ bool has_filter(const struct consumer *);
 /* Returns the number of messages that wait for a first delivery, or for another after max_deliver was
  * raised. */
 uint64_t num_pending(const struct consumer *);
-/* Returns the same, or an upper bound while the count is incomplete. */
+/* Returns num_pending, or an upper bound of it while the count is incomplete. */
 uint64_t num_pending_at_most(const struct consumer *);
 /* Restarts the count from scratch and takes its first step. */
 void count_restart(struct consumer *);
@@ -375,9 +389,11 @@ void wait_for_store(struct consumer *, enum store_rc, int64_t now);
 struct candidate {
     struct store_msg msg;
     uint64_t count; /* deliveries, with this one */
-    bool counted;   /* it is part of num_pending */
-    bool waited;    /* it was parked for its key, so the consumer has passed it already */
-    uint64_t key;   /* of an ordered consumer's message that has not waited */
+    bool counted;   /* The message is part of num_pending. */
+    /* The message was parked behind another message of its key, so the cursor has passed it already. */
+    bool waited;
+    /* The ordering key. It is set only for an ordered consumer, and only if `waited` is false. */
+    uint64_t key;
 };
 enum found {
     FOUND,
@@ -411,7 +427,8 @@ void order_forget(struct consumer *, uint64_t seq);
 void order_free(struct consumer *);
 /* Returns whether waiting messages have used up the look-ahead. */
 bool order_is_full(const struct consumer *);
-/* With `keys`, it also names the oldest blocked keys, which reads their messages. */
+/* Writes the ordering state into the consumer's info. With `keys` it also lists the oldest blocked keys, for
+ * which it reads their messages. */
 void order_write(struct codec_json_writer *, struct consumer *, bool keys);
 
 /* Writes the key of a message into `text`, cut to its size, and returns it. Without ordering the key is the
@@ -424,7 +441,7 @@ void order_given_up(struct consumer *, uint64_t seq);
 void order_expired(struct consumer *, const struct candidate *);
 
 /* ---- redrive.c ---- */
-/* Takes a reply if `token` is that of a redrive's request, and returns whether it is. */
+/* Handles the reply and returns true if `token` belongs to a request that a redrive has sent. */
 bool redrive_reply(struct consumer *, uint64_t token, const struct consumer_request *, int64_t now);
 /* Handles TIMER_REDRIVE. */
 void redrive_run(struct consumer *, int64_t now);
@@ -440,7 +457,8 @@ bool redriven_open(struct consumer *);
 void redriven_free(struct consumer *);
 /* Fills `unseen` with all held messages. Returns false on allocation failure. */
 bool redriven_list_held(struct consumer *);
-/* Reports that a message was acknowledged or has a new dead letter, so that a kept one can go. */
+/* Reports that a message was acknowledged or has a new dead letter, so that the dead letter which was kept
+ * for it can be deleted. */
 void redriven_finished(struct consumer *, uint64_t seq, int64_t now);
 /* Reports that the stream has removed a message, so that a kept dead letter stays for good. */
 void redriven_removed(struct consumer *, uint64_t seq, int64_t now);
@@ -468,11 +486,11 @@ void expire_undelivered(struct consumer *, int64_t now, unsigned budget);
 /* ---- warnings.c ---- */
 /* Logs the settings that cannot work. While the server is `starting`, other streams may still be missing. */
 void warn_of_settings(const struct consumer *, bool starting);
-/* Does the same after an update, and logs the features that it has turned off. */
+/* Logs the settings that cannot work after an update, and the features that the update has turned off. */
 void warn_of_update(const struct consumer *, const struct consumer_config *old);
-/* Counts, and logs at most once a minute, that a limit has removed a message without its dead letter. Call
- * the first before the consumer forgets message `seq`, and the second before it moves to the stream's first
- * message. */
+/* These two functions count, and log at most once a minute, that a limit has removed a message without its
+ * dead letter. Call warn_of_eviction before the consumer forgets message `seq`, and warn_of_overtaking before
+ * it moves to the stream's first message. */
 void warn_of_eviction(struct consumer *, uint64_t seq, int64_t now);
 void warn_of_overtaking(struct consumer *, int64_t now);
 void warnings_write(struct codec_json_writer *, const struct consumer *, int64_t now);
@@ -490,17 +508,19 @@ struct dead_origin dead_origin_of(const struct consumer *);
 /* Gives a redriven message its original headers, which are valid until the next call. Leaves any other
  * message as it is. Returns false on allocation failure. */
 bool restore_headers(struct consumer *, struct store_msg *);
-/* Marks an undelivered message with CONSUMER_EXPIRED and queues its copy. Returns false if the store refused.
- */
+/* Marks an undelivered message with CONSUMER_EXPIRED and queues its dead letter. Returns false if the store
+ * refused. */
 bool dead_letter_undelivered(struct consumer *, const struct candidate *, int64_t now);
 bool dead_letters_have_listener(const struct consumer *);
-/* Marks a message that awaits its ack with CONSUMER_EXHAUSTED or CONSUMER_TERMINATED, and queues its copy. */
+/* Marks a message that awaits its ack with CONSUMER_EXHAUSTED or CONSUMER_TERMINATED, and queues its dead
+ * letter. */
 void dead_letter(struct consumer *, uint64_t seq, int64_t mark, slice detail, int64_t now);
-/* Publishes at most `budget` queued copies, and fails those whose PubAck has timed out. */
+/* Publishes at most `budget` queued dead letters, and fails those whose PubAck has timed out. */
 void dead_letters_run(struct consumer *, int64_t now, unsigned budget);
-/* Looks for marked messages in the state, and repeats failed copies at once. */
+/* Queues a dead letter for each message that the state marks as needing one, and retries failed dead letters
+ * at once. */
 void dead_letters_restart(struct consumer *);
-/* Returns the number of messages whose copies are not stored yet. */
+/* Returns the number of messages whose dead letters are not stored yet. */
 size_t dead_letters_count(const struct consumer *);
 /* These two functions require c->dead. */
 void dead_letters_forget(struct consumer *, uint64_t seq);
@@ -576,7 +596,8 @@ void queue_redelivery(struct consumer *, uint64_t seq);
 void retry(struct consumer *, uint64_t seq, int64_t now);
 /* Like retry, for a reason that the delivery time does not show, such as a NAK. Records it in the state. */
 void retry_early(struct consumer *, uint64_t seq, int64_t now);
-/* Queues those messages again, in their order, after a restart or a change of leader. */
+/* Queues the messages that retry_early has recorded, in their order, after a restart or a change of
+ * leader. */
 void requeue_early(struct consumer *);
 /* Applies a new max_deliver to queued and to exhausted messages. */
 void apply_max_deliver(struct consumer *, int64_t now);
@@ -623,7 +644,7 @@ struct ack_text {
     size_t names; /* bytes before the numbers */
     uint8_t bytes[REPLY_MAX];
 };
-/* The result lies in `text`, until the next call. */
+/* Formats the ack subject of a delivery. The result points into `text` and is valid until the next call. */
 slice ack_subject(const struct consumer *, const struct candidate *, uint64_t pending, struct ack_text *text);
 slice flow_subject(const struct consumer *, uint8_t out[REPLY_MAX]);
 /* Fills `out` with unpredictable letters and digits. */

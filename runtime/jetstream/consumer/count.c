@@ -12,9 +12,10 @@
 #include "base/turn_work.h"
 #include "tier/tier.h"
 
-#define STEP_SIZE   65536               /* messages that one piece looks at */
+#define STEP_SIZE   65536               /* The number of messages that one step examines. */
 #define CREATION_NS INT64_C(5000000000) /* how long clients wait for a reply */
-#define ONE_BY_ONE  256                 /* so many new messages are counted by looking at them */
+/* Up to this many new messages are counted by reading each of them. */
+#define ONE_BY_ONE 256
 
 static uint64_t last_of(const struct consumer *c)
 {
@@ -23,7 +24,8 @@ static uint64_t last_of(const struct consumer *c)
     return st.last;
 }
 
-/* The list of a last_per_subject consumer keeps its own count. */
+/* Returns the first sequence that `ahead` covers. The list of a last_per_subject consumer is excluded,
+ * because it keeps its own count. */
 static uint64_t count_from(const struct consumer *c)
 {
     return in_lasts(c) ? state_of(c)->lasts_through + 1 : c->next;
@@ -91,7 +93,8 @@ bool count_step(struct consumer *c)
         return false;
     if (rc != STORE_OK)
         consumer_log(c, 3, "could not count what is pending: %s", store_rc_text(rc));
-    /* count_new tries again after a lack of memory. Damage would hold the deliveries at each attempt. */
+    /* After an allocation failure, count_new tries again. After any other error the count is given up,
+     * because each new attempt on a damaged store would stall the deliveries. */
     if (rc != STORE_OK && rc != STORE_NO_MEMORY)
         c->counted = last_of(c);
     make_ready(c);
@@ -124,7 +127,8 @@ bool count_new(struct consumer *c)
 {
     uint64_t last = last_of(c), count = 0;
     if (c->lasts.stale)
-        (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
+        /* If the load fails, find_next reports the failure. */
+        (void)lasts_load(c, state_of(c)->lasts_through);
     if (c->counting)
         return false;
     c->counted = first_uncounted(c) - 1;
@@ -146,9 +150,11 @@ bool count_new(struct consumer *c)
 bool consumer_update_count(struct consumer *c, int64_t now)
 {
     catch_up(c, now);
-    /* While a tier is away, the info has an upper bound. The reply to a creation needs the true start, and
-     * the true length of a list, by which clients find its end. */
-    bool is_new = c->created > wall_of(c, now) - CREATION_NS; /* It may be STORE_TIME_NONE. */
+    /* While the storage tier is unreachable, the info may show an upper bound. But the reply to a create
+     * request needs the true start and the true length of a last_per_subject list, by which clients detect
+     * the end of that list. */
+    /* `created` may be STORE_TIME_NONE, so it is not subtracted. */
+    bool is_new = c->created > wall_of(c, now) - CREATION_NS;
     bool must_wait = (c->seeking && (c->config.direct || is_new)) || (c->lasts.loading && is_new);
     return (count_new(c) && !consumer_counting(c)) || (!must_wait && tier_store_is_away(c->stream->store));
 }

@@ -30,7 +30,7 @@ unsigned dead_copy_hops(slice hdr)
     return hops;
 }
 
-/* ---- the copy ---- */
+/* ---- writing a dead letter ---- */
 
 static char printable(uint8_t byte)
 {
@@ -61,8 +61,8 @@ static void put_time(struct codec_out *out, const char *name, int64_t ts)
     put_text(out, name, slice_make(text + 1, quoted.len - 2));
 }
 
-/* The names and times tell this message from one with the same sequence in another account, in a stream that
- * was created again, or of a consumer that was. */
+/* Writes the dead letter's Nats-Msg-Id. Its names and times distinguish this message from one with the same
+ * sequence in another account, or in a stream or consumer that was deleted and created again. */
 static void put_id(struct codec_out *out, const struct dead_origin *o, const struct store_msg *m)
 {
     char id[1024], account[8];
@@ -95,7 +95,9 @@ static slice next_line(slice *rest)
 
 static void put_original(struct codec_out *out, slice block)
 {
-    (void)next_line(&block); /* the version, and a status that would make the copy look like the server's */
+    /* Skips the version line, whose status would make the dead letter look like a status message of the
+     * server. */
+    (void)next_line(&block);
     while (block.len > 0) {
         slice line = next_line(&block);
         enum copy_action action = copy_action_for(COPY_DEAD_LETTER, line, NULL);

@@ -10,7 +10,7 @@
 
 enum {
     DEAD_HOPS_MAX = 16,    /* a message that became a dead letter this often is not copied again */
-    DEAD_DETAIL_MAX = 512, /* bytes of the client's reason that a copy carries */
+    DEAD_DETAIL_MAX = 512, /* The most bytes of the client's reason that a dead letter carries. */
     DEAD_ERROR_MAX = 256,
 };
 
@@ -18,20 +18,21 @@ enum dead_reason { DEAD_MAX_DELIVER, DEAD_TERMINATED, DEAD_EXPIRED };
 
 struct dead_origin {
     slice account, domain, stream, consumer;
-    int64_t created; /* of the consumer */
+    int64_t created; /* The consumer's creation time. */
     uint64_t nonce;  /* distinguishes the failures of one message; 0 in the marks of midge 0.2.0 */
     uint64_t deliveries;
     enum dead_reason reason;
     slice detail; /* what the client sent after +TERM; any bytes */
-    bool omitted; /* the copy goes without the message's body and headers */
-    slice key;    /* the message's key, which only such a copy names */
+    bool omitted; /* The dead letter omits the message's body and headers. */
+    slice key;    /* The message's ordering key. A dead letter names it only if `omitted` is set. */
 };
 
 /* Returns how often the message has been a dead letter, by its own header. */
 unsigned dead_copy_hops(slice hdr);
 
-/* Writes the header block of the copy. Its Nats-Msg-Id is the same for every attempt, on every replica. The
- * message's own Nats-* headers get a prefix, so that none of them steers the stream that takes the copy. */
+/* Writes the header block of the dead letter. Its Nats-Msg-Id is the same for every attempt, on every
+ * replica. The message's own Nats-* headers get a prefix, so that none of them affects the stream that stores
+ * the dead letter. */
 void dead_copy_headers(struct codec_out *, const struct dead_origin *, const struct store_msg *);
 
 /* What a dead letter says about itself. The slices point into its headers. */
@@ -72,7 +73,7 @@ enum dead_reply {
     DEAD_OVER_QUOTA,  /* refused because the account is full; `error` says so */
     DEAD_NOT_A_PUBACK /* a subscriber that is not a stream has replied */
 };
-/* Classifies a reply to the copy. For a refusal it writes a printable message into `error`. */
+/* Classifies a reply to a dead letter. For a refusal it writes a printable message into `error`. */
 enum dead_reply dead_copy_read_reply(slice hdr, slice data, char error[DEAD_ERROR_MAX]);
 
 #endif

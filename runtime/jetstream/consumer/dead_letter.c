@@ -17,15 +17,18 @@
 
 #include <stdio.h>
 
-#define FLIGHTS       64        /* copies that wait for their PubAcks */
-#define FLIGHT_BYTES  (8 << 20) /* no further copy starts above this */
+#define FLIGHTS       64        /* The most dead letters that may await their PubAcks. */
+#define FLIGHT_BYTES  (8 << 20) /* No further dead letter is sent while this many bytes await PubAcks. */
 #define REPLY_TIMEOUT (5 * NS_PER_SECOND)
 #define BACKOFF_MIN   (100 * MS)
 #define BACKOFF_MAX   (2 * NS_PER_SECOND)
 #define REPORT_APART  (30 * NS_PER_SECOND)
-#define OMIT_FROM     64    /* bytes; a smaller message is not the reason that its copy is too large */
-#define OMIT_AFTER    3     /* copies that a subscriber exists for and no connection took */
-#define DETAILS_MAX   16384 /* reasons of clients that are kept at a time */
+/* If a message has fewer bytes than this, it is not the reason why its dead letter is too large. */
+#define OMIT_FROM 64
+/* The body is omitted after this many dead letters that no connection accepted although the subject has a
+ * subscriber. */
+#define OMIT_AFTER  3
+#define DETAILS_MAX 16384 /* The most +TERM reasons that the state keeps at a time. */
 
 struct flight {
     uint64_t seq;
@@ -37,13 +40,19 @@ struct dead_letters {
     struct seq_queue fresh, failed;
     struct flight flights[FLIGHTS]; /* by rising deadline */
     size_t flight_count, flight_bytes;
-    struct seqmap large; /* sequence -> a: from OMIT_AFTER on, its copy has no body */
-    bool overdraw;       /* the account is full: copies ask for the overdraft until none is left */
-    bool incomplete;     /* the state may have marked messages that are in none of the three */
+    /* Maps a message's sequence to its failures for size, in `a`. From OMIT_AFTER on, its dead letter has no
+     * body. */
+    struct seqmap large;
+    /* The account is full, so dead letters are sent with CONSUMER_SEND_OVERDRAW until none is left to
+     * send. */
+    bool overdraw;
+    /* The state may have marked messages that are missing from `fresh`, `failed` and `flights`. */
+    bool incomplete;
     int64_t retry_at, backoff;
     uint64_t stored, failures;
     int64_t report_at;
-    char error[DEAD_ERROR_MAX]; /* of the last failure; empty when no failed copy is left */
+    /* The text of the last failure. It is cleared when no dead letter is left to send. */
+    char error[DEAD_ERROR_MAX];
 };
 
 static bool is_marked(const struct seqmap_entry *e)
@@ -167,9 +176,10 @@ static bool mark_and_queue(struct consumer *c, uint64_t dseq, uint64_t seq, int6
     if (!decide(c, &(struct consumer_entry){CONSUMER_ENTRY_DELIVERED, dseq, seq, 1, mark}, now))
         return false;
     dequeue(c, seq);
-    (void)remark(c, (struct remark){.kind = REMARK_LATE_ACK, .key = seq}, now); /* It has failed since. */
+    /* Deletes the record of a late ack, because the message has failed again since. */
+    (void)remark(c, (struct remark){.kind = REMARK_LATE_ACK, .key = seq}, now);
     run_at(c, CONSUMER_NOW);
-    /* Without room the copy goes without the client's reason. */
+    /* If the state already holds DETAILS_MAX reasons, the dead letter is sent without the client's reason. */
     detail = slice_first(detail, remarked(c, REMARK_REASON)->count < DETAILS_MAX ? DEAD_DETAIL_MAX : 0);
     (void)remark(c, (struct remark){.kind = REMARK_REASON, .key = seq, .text = detail}, now);
     if (open_queues(c) && !seq_queue_push(&c->dead->fresh, seq))
@@ -223,7 +233,7 @@ bool dead_letters_have_listener(const struct consumer *c)
     return c->sink->dead_letter(c->ctx, &m) == CONSUMER_TAKEN;
 }
 
-/* ---- copies that are too large ---- */
+/* ---- dead letters that are too large ---- */
 
 static bool is_omitted(const struct dead_letters *d, uint64_t seq)
 {
@@ -231,8 +241,8 @@ static bool is_omitted(const struct dead_letters *d, uint64_t seq)
     return e != NULL && e->a >= OMIT_AFTER;
 }
 
-/* Notes that a copy has failed for its size: `certainly`, or else perhaps. If even the copy without a body
- * has failed, the message was not the reason, and the next copy is whole again. */
+/* Records that a dead letter was too large, or may have been if `certainly` is false. If even the dead letter
+ * without a body has failed, the size was not the cause, and the next attempt has the body again. */
 static void note_too_large(struct dead_letters *d, uint64_t seq, bool certainly)
 {
     struct seqmap_entry *e = seqmap_get(&d->large, seq);
@@ -240,7 +250,8 @@ static void note_too_large(struct dead_letters *d, uint64_t seq, bool certainly)
         e->a = e->a >= OMIT_AFTER ? 0 : certainly ? OMIT_AFTER : e->a + 1;
 }
 
-/* A leaf connection drops what exceeds its peer's max_payload, although the subject has a subscriber. */
+/* Counts a dead letter that was not sent despite a subscriber as possibly too large, because a leaf
+ * connection drops messages that exceed its peer's max_payload. */
 static void note_not_sent(struct consumer *c, uint64_t seq)
 {
     struct seqmap_entry *e = seqmap_get(&c->dead->large, seq);
@@ -252,7 +263,8 @@ static void note_not_sent(struct consumer *c, uint64_t seq)
 
 /* ---- outcomes ---- */
 
-/* The message stays pending and is copied again later. The log and an advisory report that now and then. */
+/* Records that a dead letter has failed, and schedules a retry with backoff. The message stays pending.
+ * Failures are reported at most once per REPORT_APART. */
 static void fail(struct consumer *c, uint64_t seq, const char *error, int64_t now)
 {
     struct dead_letters *d = c->dead;
@@ -357,7 +369,7 @@ static void put_subject(struct codec_out *out, const struct consumer *c, slice k
         codec_out_byte(out, '_');
 }
 
-/* Writes the headers of the copy, and returns its body. */
+/* Writes the headers of the dead letter, and returns its body. */
 static slice make_copy(struct consumer *c, const struct store_msg *m, int64_t mark, slice key,
                        struct codec_out *hdr)
 {
@@ -369,7 +381,7 @@ static slice make_copy(struct consumer *c, const struct store_msg *m, int64_t ma
     origin.nonce = (uint64_t)((consumer_mark(mark) - mark) / CONSUMER_NONCE_UNIT);
     origin.deliveries = origin.reason == DEAD_EXPIRED ? 0 : redeliveries_of(c, m->seq) + 1;
     if (origin.reason == DEAD_MAX_DELIVER && expire_after(c) > 0 && may_deliver_again(c, origin.deliveries))
-        origin.reason = DEAD_EXPIRED; /* while it waited for another delivery */
+        origin.reason = DEAD_EXPIRED; /* The message expired while it waited for a redelivery. */
     origin.detail = remark_on(c, REMARK_REASON, m->seq).text;
     origin.key = key;
     dead_copy_headers(hdr, &origin, m);
@@ -385,7 +397,8 @@ static slice make_copy(struct consumer *c, const struct store_msg *m, int64_t ma
     return SLICE_EMPTY;
 }
 
-/* Returns NULL when the copy is in flight, or why it is not. */
+/* Publishes the dead letter of a message. Returns NULL if it is in flight, and otherwise the reason why it is
+ * not. */
 static const char *publish(struct consumer *c, struct store_msg *m, int64_t mark, int64_t now)
 {
     struct dead_letters *d = c->dead;
@@ -416,7 +429,8 @@ static const char *publish(struct consumer *c, struct store_msg *m, int64_t mark
     return NULL;
 }
 
-/* An update has removed midge.dead_letter: the message ends as it would have without it. */
+/* Handles a marked message after an update has removed midge.dead_letter: the message is treated as it would
+ * have been without that setting. */
 static void give_up(struct consumer *c, const struct seqmap_entry *e, int64_t now)
 {
     const struct consumer_entry exhausted = {CONSUMER_ENTRY_DELIVERED, e->a, e->key,
@@ -439,12 +453,13 @@ static void give_up(struct consumer *c, const struct seqmap_entry *e, int64_t no
     make_ready(c);
 }
 
-/* Returns false when the store is fetching the message. */
+/* Loads a marked message and publishes its dead letter. Returns false if the store is still reading the
+ * message, or this replica does not have it yet. */
 static bool send_copy(struct consumer *c, uint64_t seq, int64_t now)
 {
     const struct seqmap_entry *e = seqmap_get(&state_of(c)->pending, seq);
     struct store_msg m;
-    if (!is_marked(e)) { /* the stream lost its end */
+    if (!is_marked(e)) { /* The message is no longer marked, because the stream has lost its last messages. */
         dead_letters_forget(c, seq);
         return true;
     }
@@ -496,7 +511,9 @@ void dead_letters_run(struct consumer *c, int64_t now, unsigned budget)
         can_send = send_copy(c, seq, now);
     if (d->flight_count > 0)
         run_at(c, d->flights[0].deadline);
-    if (!can_send || d->incomplete) /* consumer_fetched comes earlier, unless the stream's replica lags */
+    /* This timer is a fallback. consumer_fetched resumes the work earlier, unless the stream's replica
+     * lags. */
+    if (!can_send || d->incomplete)
         run_at(c, now + BACKOFF_MIN);
     else if (budget == 0)
         run_at(c, CONSUMER_NOW);

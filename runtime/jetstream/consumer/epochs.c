@@ -28,8 +28,8 @@ uint64_t epochs_trusted_through(const struct stream_epochs *all, const struct co
     if (next == NULL)
         return UINT64_MAX;
     uint64_t reset = remarks_get(&s->remarks, REMARK_RESET, REMARK_ONLY).a;
-    uint64_t start =
-        reset > config->opt_start_seq ? reset : config->opt_start_seq; /* It may lie beyond the end. */
+    /* The requested start may lie beyond the end of the stream. */
+    uint64_t start = reset > config->opt_start_seq ? reset : config->opt_start_seq;
     return start > next->last ? start - 1 : next->last;
 }
 
@@ -39,8 +39,9 @@ bool epochs_date_initial_state(const struct stream_epochs *all, struct consumer_
     return all->group == 0 || term_of(all, s) > 0 || remarks_set(&s->remarks, &first_term) == STORE_OK;
 }
 
-/* A reset is the only entry that lowers a position on every kind of server. It forgets the acks above the
- * floor. */
+/* Resets the consumer to the sequence after `trusted`, or after its floor if that is lower. A reset is used
+ * because no other entry lowers the position on every kind of server. It forgets the acks above the floor.
+ * Returns false if the state was not written. */
 static bool move_back(struct consumer *c, uint64_t trusted, int64_t now)
 {
     const struct remark beyond = remark_on(c, REMARK_RESET, REMARK_ONLY);
@@ -54,7 +55,7 @@ static bool move_back(struct consumer *c, uint64_t trusted, int64_t now)
         const struct consumer_entry bound = {
             .kind = CONSUMER_ENTRY_SKIPPED, .stream = at, .count = trusted > 0 ? trusted : 1};
         written &= decide(c, &bound, now);
-        (void)lasts_load(c, bound.count); /* find_next reports a failure */
+        (void)lasts_load(c, bound.count); /* If the load fails, find_next reports the failure. */
         count_restart(c);
     }
     return written && (beyond.a == 0 || remark(c, beyond, now));
@@ -76,5 +77,5 @@ void follow_epochs(struct consumer *c, int64_t now)
         (void)remark(c,
                      (struct remark){REMARK_EPOCH, REMARK_ONLY, .a = term > all->newest ? term : all->newest,
                                      .b = all->group},
-                     now); /* The next call tries again. */
+                     now); /* If the remark is not stored, the next call tries again. */
 }

@@ -23,13 +23,13 @@ enum { EPOCHS_KEPT = 8, EPOCH_UNCONFIRMED = 1 };
 
 struct stream_epoch {
     uint64_t term;  /* 0: the slot is free */
-    uint64_t index; /* all entries of earlier terms precede this one */
+    uint64_t index; /* All log entries of earlier terms precede this index. */
     uint64_t last;  /* no message of an earlier term follows this sequence */
 };
 
 struct stream_epochs {
     int64_t group;     /* an even hash of the group's name, because each Raft group has its own terms */
-    uint64_t log_term; /* of the last entry in this replica's log */
+    uint64_t log_term; /* The term of the last entry in this replica's log. */
     uint64_t newest;   /* the highest term in `slots` */
     struct stream_epoch slots[EPOCHS_KEPT];
 };

@@ -4,7 +4,7 @@
  * read yet. It needs no client, and goes on during a pause, because the stream's own max_age does too. */
 #include "jetstream/consumer/consumer_private.h"
 
-#define DYING_MAX 4096 /* dead letters that may be under way before expiry waits for them */
+#define DYING_MAX 4096 /* Expiry waits while this many dead letters are not stored yet. */
 #define RETRY     (100 * MS)
 
 /* The margin lets a message that has just been delivered use up its ack wait, and still become a dead letter

@@ -48,7 +48,7 @@ static bool index_matches(const struct store_filter_index *index, slice subject)
 
 void filters_free(struct consumer *c)
 {
-    store_abandon(c->stream->store, &c->cursor); /* it may refer to the index */
+    store_abandon(c->stream->store, &c->cursor); /* A running count may refer to the index. */
     filter_index_free(c->filters);
     c->filters = NULL;
 }

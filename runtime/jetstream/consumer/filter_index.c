@@ -9,14 +9,14 @@ struct holder {
     void *owner;
 };
 
-/* A place in the tree: what its filters have said so far. It lives as long as filters end in it or behind it.
- */
+/* A node of the trie, which stands for a sequence of leading tokens. It exists as long as a filter ends in it
+ * or in one of its descendants. */
 struct node {
     struct table_link link; /* hashed by the parent and the token */
     struct node *parent;
     struct holder *here;  /* filters that end here */
-    struct holder *below; /* ... that end here with a > */
-    size_t uses;          /* holders and children */
+    struct holder *below; /* The filters that end with a ">" after this node. */
+    size_t uses;          /* The number of holders and child nodes. */
     size_t len;
     uint8_t token[];
 };
@@ -24,8 +24,8 @@ struct node {
 struct filter_index {
     struct node *root;
     struct table edges;
-    struct node **now;  /* of a match: the places that the tokens so far lead to, */
-    struct node **next; /* and those one token on */
+    struct node **now;  /* During a lookup, the nodes that the subject's tokens so far lead to. */
+    struct node **next; /* During a lookup, the nodes that the next token leads to. */
     size_t room;
 };
 
@@ -106,7 +106,7 @@ static struct node *add_child(struct filter_index *x, struct node *parent, slice
     return n;
 }
 
-/* Remove the places that nobody uses any more, from here upwards. */
+/* Frees this node and its ancestors, as far as they are unused. */
 static void prune(struct filter_index *x, struct node *n)
 {
     while (n != x->root && n->uses == 0) {
@@ -123,8 +123,8 @@ static bool is_gt(slice token)
     return token.len == 1 && token.ptr[0] == '>';
 }
 
-/* Where a pattern ends; made when `add` says so. NULL: it is not there, or there is no memory. *list is where
- * its holders stand. */
+/* Returns the node at which a pattern ends, and sets *list to the list for that pattern's holders. With `add`
+ * it creates missing nodes. Returns NULL if the node is missing, or on allocation failure. */
 static struct node *walk(struct filter_index *x, slice pattern, bool add, struct holder ***list)
 {
     struct node *n = x->root;
@@ -185,7 +185,7 @@ static bool tell(const struct holder *h, bool (*fn)(void *, void *), void *ctx)
     return true;
 }
 
-/* Room for `count` places in both lists. */
+/* Makes room for `count` nodes in both lookup lists. Returns false on allocation failure. */
 static bool reserve(struct filter_index *x, size_t count)
 {
     if (count <= x->room)
@@ -202,7 +202,8 @@ static bool reserve(struct filter_index *x, size_t count)
     return true;
 }
 
-/* One token on from all places in `now`: how many there are then. */
+/* Replaces the nodes in x->now with their children that match the token, and returns the number of those
+ * children. */
 static size_t step(struct filter_index *x, size_t count, slice token)
 {
     size_t n = 0;

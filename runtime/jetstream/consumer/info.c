@@ -13,7 +13,7 @@ static void put_position(struct codec_json_writer *w, const char *key, struct co
     codec_json_object_end(w);
 }
 
-/* Of several groups the first one speaks for all. */
+/* Writes priority_groups. Only the first of several groups is listed. */
 static void put_group(struct codec_json_writer *w, const struct consumer *c)
 {
     codec_json_key(w, SLICE_LIT("priority_groups"));
@@ -35,9 +35,9 @@ static void put_cluster(struct codec_json_writer *w, slice cluster)
     codec_json_raw(w, cluster);
 }
 
-/* A message that waits for its key borrows a consumer sequence, which holds the stored floor by an amount
- * that depends on timing. The info of such a consumer shows the floor below the oldest delivery that awaits
- * an ack. */
+/* Returns the ack floor that the info shows. A message that is parked for its key occupies a consumer
+ * sequence, which holds the stored floor back by an amount that depends on timing. So an ordered consumer
+ * shows the floor just below the oldest delivery that awaits an ack. */
 static struct consumer_position shown_floor(const struct consumer_state *s, enum consumer_order_by order_by)
 {
     if (order_by == ORDER_BY_NOTHING)
@@ -55,7 +55,8 @@ static struct consumer_position shown_floor(const struct consumer_state *s, enum
     return oldest > s->floor.consumer ? (struct consumer_position){oldest - 1, s->floor.stream} : s->floor;
 }
 
-/* As in the Go server, monitoring shows that a replicated consumer has passed other subjects. */
+/* Returns the delivered position, with the stream sequence advanced past the non-matching messages that the
+ * consumer has skipped. The Go server's monitoring shows that position for a replicated consumer. */
 static struct consumer_position passed_position(const struct consumer_state *s)
 {
     uint64_t next = remarks_get(&s->remarks, REMARK_PASSED, REMARK_ONLY).a;
@@ -63,7 +64,7 @@ static struct consumer_position passed_position(const struct consumer_state *s)
                                       : s->delivered;
 }
 
-/* Where it is, and what is left to do. */
+/* Writes the consumer's positions and its counts of outstanding messages and pull requests. */
 static void put_progress(struct codec_json_writer *w, const struct consumer *c, bool monitors)
 {
     const struct consumer_state *s = state_of(c);
@@ -76,7 +77,7 @@ static void put_progress(struct codec_json_writer *w, const struct consumer *c, 
     codec_json_put_uint(w, "num_pending", num_pending_at_most(c));
 }
 
-/* The same, before anything was delivered. */
+/* Writes the fields of put_progress as they were before the first delivery. */
 static void put_beginning(struct codec_json_writer *w, const struct consumer *c)
 {
     put_position(w, "delivered", c->begun, STORE_TIME_NONE);

@@ -1,11 +1,12 @@
 #include "jetstream/consumer/key_index.h"
 
 struct key {
-    struct table_link link; /* first; its hash is the key */
-    uint64_t first, last;   /* of its waiting messages; 0: there are none */
-    size_t place;           /* in the heap, while it is ready */
+    struct table_link link; /* Must be the first member. Its hash is the key itself. */
+    /* The sequences of the key's first and last waiting messages, or 0 if none waits. */
+    uint64_t first, last;
+    size_t place; /* The key's position in the heap, while it is ready. */
     uint32_t out;
-    uint32_t stops; /* messages among those that stop the key */
+    uint32_t stops; /* The number of this key's messages for which key_index_stop was called. */
 };
 
 static bool key_before(struct key *const *a, struct key *const *b)

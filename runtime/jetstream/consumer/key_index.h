@@ -18,9 +18,9 @@ HEAP_STRUCT(ready_keys, struct key *);
 
 struct key_index {
     uint32_t limit;
-    size_t blocked; /* keys */
+    size_t blocked; /* The number of blocked keys. */
     struct table keys;
-    struct ready_keys ready; /* by the sequence of their first waiting message */
+    struct ready_keys ready; /* The ready keys, ordered by the sequence of their first waiting message. */
     struct seqmap messages;  /* sequence -> a: its key, b: whether it stops the key */
     struct seqmap waiting;   /* sequence -> a, b: the waiting messages of its key before and after it, or 0 */
 };

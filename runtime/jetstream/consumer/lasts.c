@@ -9,7 +9,7 @@
 #include "base/turn_work.h"
 #include "store/repair.h"
 
-#define STEP 32768 /* subjects */
+#define STEP 32768 /* The number of subjects that one step lists. */
 
 void lasts_free(struct consumer *c)
 {
@@ -78,8 +78,8 @@ void lasts_remove(struct consumer *c, uint64_t seq)
     c->lasts.left -= seqset_remove(&c->lasts.list.seqs, seq);
 }
 
-/* Limits and purges take a subject's oldest message first, so few removals leave a predecessor. If it cannot
- * be read at once, a later list has it, which costs only a delivery. */
+/* Few removals leave an older message of the subject, because limits and purges remove the oldest first. If
+ * that older message cannot be read at once, a later list includes it, which costs only an extra delivery. */
 void lasts_note_removal(struct consumer *c, uint64_t seq, int64_t now)
 {
     const struct store_filter same = {.subjects = &c->stream->removed_subject, .count = 1};

@@ -11,7 +11,9 @@
 
 struct member {
     struct seqmap messages; /* sequence -> a: its redeliveries when this member got it */
-    bool has_left;          /* It is acted on at the next check, so that its last acks come first. */
+    /* The member has left. Its messages are redelivered only at the next check, so that its last acks are
+     * handled first. */
+    bool has_left;
     uint8_t reply[];
 };
 
@@ -61,7 +63,8 @@ void members_note_leaving(struct consumer *c, slice reply)
         m->has_left = true;
 }
 
-/* A NAK with a delay has decided when the message comes again. */
+/* Returns true if the member's delivery of this message still awaits an ack. A message with a delayed NAK
+ * does not count, because the NAK has set the time of its redelivery. */
 static bool is_still_held(const struct consumer *c, const struct seqmap_entry *e)
 {
     return awaits_ack(c, e->key) != NULL && redeliveries_of(c, e->key) == e->a &&

@@ -5,7 +5,7 @@
 
 #include "jetstream/consumer/dead_copy.h"
 
-/* Behind its last delivery it is not pending any more; the message stays in the stream. */
+/* Without a dead letter, the message stops being pending after its last delivery, but stays in the stream. */
 void exhaust(struct consumer *c, uint64_t seq, uint64_t count, int64_t now)
 {
     const struct seqmap_entry *e = seqmap_get(&state_of(c)->pending, seq);
@@ -19,7 +19,7 @@ void exhaust(struct consumer *c, uint64_t seq, uint64_t count, int64_t now)
     const struct consumer_entry done = {CONSUMER_ENTRY_DELIVERED, e->a, seq, count, e->b};
     (void)decide(c, &done, now);
     dequeue(c, seq);
-    make_ready(c); /* max_ack_pending may allow another one */
+    make_ready(c); /* max_ack_pending may now allow another delivery. */
 }
 
 void wait_for_store(struct consumer *c, enum store_rc rc, int64_t now)
@@ -78,13 +78,16 @@ enum store_rc load_pending(struct consumer *c, uint64_t seq, struct store_msg *m
 
 void wait_for_pending(struct consumer *c, enum store_rc rc, int64_t now)
 {
-    if (rc == STORE_EOF) /* consumer_stored comes earlier, if the message matches the filters */
+    /* This timer is a fallback. consumer_stored wakes the consumer earlier if the message matches the
+     * filters. */
+    if (rc == STORE_EOF)
         set_timer(c, TIMER_READY, now + 100 * MS);
     else
         wait_for_store(c, rc, now);
 }
 
-/* The list is used up. The older messages that it passed over are not needed any more. */
+/* Moves past the last_per_subject list once it is used up, and lets retention remove the older messages that
+ * the list left out. */
 static void leave_lasts(struct consumer *c, int64_t now)
 {
     c->next = state_of(c)->lasts_through + 1;
@@ -122,8 +125,9 @@ static enum found find_last(struct consumer *c, struct candidate *m, int64_t now
     return FOUND_GONE;
 }
 
-/* As in the Go server, a search that a client has caused passes the other subjects for good. That is each
- * pull request, and the first subscription of a push consumer. */
+/* Returns FOUND_NONE. As in the Go server, a search that a client has caused moves the stored cursor past the
+ * non-matching messages. Such searches are those for a pull request, and for the first subscription of a push
+ * consumer. */
 static enum found found_nothing(struct consumer *c, int64_t now)
 {
     bool first = c->bound && remark_on(c, REMARK_PASSED, REMARK_ONLY).a == 0;
@@ -151,8 +155,9 @@ static enum found find_new(struct consumer *c, struct candidate *m, int64_t now)
     return found_nothing(c, now);
 }
 
-/* A job of a work queue goes to the one consumer that has its subject now, even if that is a new one. A
- * mirror or source takes it only if it may have missed the original. */
+/* Returns true if the message is a redriven message that this consumer must skip. On a work queue it goes to
+ * the one consumer that filters its subject now, even if that consumer is new. The consumer of a mirror or
+ * source takes it only if it may have missed the original. */
 static bool is_for_another(const struct consumer *c, const struct store_msg *m)
 {
     slice consumer = dead_copy_addressee(m->hdr);

@@ -19,7 +19,8 @@ struct order {
     uint64_t read_through; /* the index has the pending messages up to this sequence */
     bool complete;
     bool stalled; /* the store cannot give the next pending message for now */
-    bool full;    /* the next message would have to wait, and look_ahead messages do */
+    /* The next message would have to be parked, but midge.look_ahead messages are parked already. */
+    bool full;
 };
 
 /* ---- keys ---- */
@@ -100,7 +101,8 @@ static enum found out_of_memory(struct consumer *c, int64_t now)
     return FOUND_WAIT;
 }
 
-/* After an update that removed midge.order_by, the messages that still wait share one key without a limit. */
+/* Creates an empty key index, and returns false on allocation failure. After an update that removed
+ * midge.order_by, the messages that are still parked share one key without a limit. */
 static bool begin(struct consumer *c)
 {
     c->order = calloc(1, sizeof *c->order);
@@ -111,7 +113,8 @@ static bool begin(struct consumer *c)
     return true;
 }
 
-/* An update has taken a waiting message out of the filters. An ack would remove it from a work queue. */
+/* Drops a parked message that no longer matches the filters after an update. It is not acknowledged, because
+ * an ack would remove it from a work queue. */
 static void drop(struct consumer *c, uint64_t seq, int64_t now)
 {
     (void)decide(c, &(struct consumer_entry){CONSUMER_ENTRY_DELIVERED, 0, seq, 1, CONSUMER_DROPPED}, now);
@@ -132,12 +135,13 @@ static enum found build(struct consumer *c, int64_t now)
         return FOUND;
     uint64_t seq = e->key;
     bool waits = e->b == CONSUMER_WAITING, given_up = consumer_is_held(e->b) || consumer_is_dying(e->b);
-    if (consumer_is_held(e->b) && !c->settings.stop_key) { /* it does not hold its key */
+    /* Without midge.stop_key, a held message does not block its key. */
+    if (consumer_is_held(e->b) && !c->settings.stop_key) {
         o->read_through = seq;
         return FOUND_GONE;
     }
     enum store_rc rc = load_pending(c, seq, &m, now);
-    if (c->order == NULL) /* forgetting the message has dropped the index */
+    if (c->order == NULL) /* load_pending has forgotten a removed message, and that has freed the index. */
         return FOUND_GONE;
     o->stalled = rc != STORE_OK && rc != STORE_NOT_FOUND && rc != STORE_AGAIN;
     if (rc != STORE_OK && rc != STORE_NOT_FOUND) {
@@ -215,7 +219,7 @@ static enum found park(struct consumer *c, const struct candidate *m, int64_t no
 static enum found read_on(struct consumer *c, struct candidate *m, int64_t now)
 {
     enum found found = find_unseen(c, m, now);
-    if (c->order == NULL) /* the index ran out of memory on the way */
+    if (c->order == NULL) /* The index was freed after an allocation failure during the search. */
         return FOUND_GONE;
     c->order->full = false;
     if (found != FOUND)
@@ -260,9 +264,11 @@ void order_look_ahead(struct consumer *c, int64_t now, unsigned budget)
 
 /* ---- info ---- */
 
-#define NAMED_KEYS    10   /* blocked keys that the info names */
-#define NAMED_KEY_MAX 4096 /* bytes; a request for a redrive or a release has no more */
-#define NAMED_FROM    4096 /* oldest pending messages among which it looks for their holders */
+#define NAMED_KEYS 10 /* The most blocked keys that the info lists. */
+/* The most bytes of a listed key. The body of a redrive or release request cannot be longer either. */
+#define NAMED_KEY_MAX 4096
+/* The number of oldest pending messages that are searched for messages which block a key. */
+#define NAMED_FROM 4096
 
 static void put_holder(struct codec_json_writer *w, struct consumer *c, const struct seqmap_entry *e,
                        uint64_t first_waiting)

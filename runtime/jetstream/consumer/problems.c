@@ -4,11 +4,13 @@
 
 #define UNREAD_AFTER      (60 * NS_PER_SECOND)
 #define EXHAUSTED_COUNTED 1000 /* redelivered messages that a scan looks at */
-#define MARKS_SKIPPED     16   /* in the search for the oldest unacknowledged message */
+/* The most marked pending messages that the search for the oldest unacknowledged message skips. */
+#define MARKS_SKIPPED 16
 
 /* ---- a backlog without a reader ---- */
 
-/* An ephemeral consumer ends when it is abandoned. MQTT's own consumers wait for devices that may be away. */
+/* Returns true if a backlog without a reader is a problem for this consumer. It is not for an ephemeral
+ * consumer, which is deleted when abandoned, nor for MQTT's consumers, whose devices may be offline. */
 static bool needs_reader(const struct consumer *c)
 {
     return c->config.durable_name.len > 0 && !c->config.direct &&
@@ -25,7 +27,7 @@ static bool has_backlog(const struct consumer *c)
     return num_pending(c) + seq_queue_count(&c->again) > 0;
 }
 
-/* Returns how long a worker may take for a job without a sign of life. */
+/* Returns the longest time for which a client may hold a message without an ack or a progress report. */
 static int64_t longest_ack_wait(const struct consumer *c)
 {
     const struct codec_json_ints *backoff = &c->config.backoff;
@@ -71,8 +73,9 @@ static uint64_t oldest_unacked(const struct consumer *c)
     return e == NULL || consumer_is_mark(e->b) ? 0 : e->key;
 }
 
-/* A job that is within its first ack_wait is not late, however long that is. A long job may also need a
- * second attempt, as after a restart, and a worker that has asked for a delay is alive. */
+/* Returns true if the message has failed often enough to count as late. A message in its first ack wait is
+ * never late. If the ack wait is long, a second attempt is allowed too, as after a client's restart. A NAK
+ * with a delay shows that the client is alive. */
 static bool has_failed_attempts(const struct consumer *c, uint64_t seq)
 {
     uint64_t allowed = ack_wait_of(c, seq) > PROBLEM_STALL_SECONDS * NS_PER_SECOND ? 1 : 0;
@@ -85,7 +88,8 @@ static bool awaits_planned_retry(const struct consumer *c, uint64_t seq)
            ack_wait_of(c, seq) >= problem_table[PROBLEM_MESSAGE_STUCK].delay * NS_PER_SECOND / 2;
 }
 
-/* The stamps restart the rows' delays whenever the consumer makes progress. */
+/* Reports the problems that missing acks cause. A finding's stamp changes whenever the consumer makes
+ * progress, which restarts the delay that problem_table sets for that problem. */
 static void find_late_acks(const struct consumer *c, struct finding about, const struct finding_sink *sink)
 {
     uint64_t seq = oldest_unacked(c);
@@ -133,7 +137,8 @@ void consumer_find_problems(const struct consumer *c, int64_t now, struct findin
         problem_report(sink, PROBLEM_KEY_STOPPED, about, "dead letters that hold a key: %llu",
                        (unsigned long long)state_of(c)->held);
     find_exhausted(c, about, sink);
-    /* The operator has not created the consumer of a copy, and a pause stops that copy without an error. */
+    /* The consumer of a mirror or source gets its own text, because the operator has not created it. A pause
+     * counts too, because it stops that mirror or source without an error. */
     if (c->config.sourcing && (is_unread(c, now) || (consumer_paused(c, now) && has_backlog(c))))
         problem_report(
             sink, PROBLEM_CONSUMER_UNREAD, about,

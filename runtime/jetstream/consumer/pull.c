@@ -7,7 +7,8 @@
 #include <midge/duration.h>
 #include <midge/headers.h>
 
-/* As Go's Atoi: an optional sign and digits. A header that is there must be a level that this server has. */
+/* Returns true if Nats-Required-Api-Level is present and is invalid or above this server's level. The value
+ * is parsed like Go's Atoi: an optional sign and digits. */
 static bool level_is_too_high(slice hdr)
 {
     slice v;
@@ -27,7 +28,7 @@ static bool level_is_too_high(slice hdr)
     return !negative && level > JS_API_LEVEL;
 }
 
-/* ---- may it be asked for? Each function answers and returns false when not. ---- */
+/* ---- validation: each function sends a status and returns false if it refuses the request ---- */
 
 static bool refuse(const struct consumer *c, slice reply, const char *status)
 {
@@ -68,7 +69,8 @@ static bool has_group(const struct consumer_config *config, slice group)
     return false;
 }
 
-/* Bodies that are not JSON know nothing of groups, and are served all the same. */
+/* Validates the request's priority group fields. A request that is not JSON has no such fields, and is always
+ * accepted. */
 static bool fits_priority(struct consumer *c, slice reply, const struct codec_pull *p, int64_t now)
 {
     enum consumer_priority policy = c->config.priority_policy;
@@ -99,8 +101,9 @@ static int64_t batch_of(const struct codec_pull *p)
     return p->batch > 0 ? p->batch : 1;
 }
 
-/* One that does not wait gets what is there, unless others have asked for that already. What that is may
- * still have to be counted. */
+/* Returns true if the request is to be queued. A no_wait request is instead deferred while the replica may
+ * lag, or refused if no message is available or the waiting requests already claim all of them. It is queued
+ * if the count of messages is incomplete. */
 static bool is_there(struct consumer *c, const struct consumer_request *r, const struct codec_pull *p,
                      int64_t now)
 {
@@ -124,7 +127,7 @@ static bool is_there(struct consumer *c, const struct consumer_request *r, const
     return true;
 }
 
-/* ---- it may ---- */
+/* ---- queueing ---- */
 
 /* A client that mistakes seconds for nanoseconds must not keep a thread busy. */
 #define HEARTBEAT_MIN (NS_PER_SECOND / 1000)
@@ -174,7 +177,9 @@ static void take(struct consumer *c, const struct consumer_request *asked, const
         return;
     }
     free(r);
-    if (p->idle_heartbeat <= 0) /* others miss the heartbeat, and do not ask again at once */
+    /* A client that expects heartbeats gets no status. It notices the missing heartbeat later, and so does
+     * not repeat its request at once. */
+    if (p->idle_heartbeat <= 0)
         (void)refuse(c, asked->reply, "409 Exceeded MaxWaiting");
 }
 
@@ -212,7 +217,8 @@ static void cancel(struct consumer *c, slice target, int64_t now)
 
 void consumer_pull(struct consumer *c, const struct consumer_request *r, int64_t now)
 {
-    if (r->reply.len == 0 && slice_starts(r->data, SLICE_LIT(PULL_CANCEL "$MQTT.sub."))) /* mqtt/feed.c */
+    /* An MQTT shared subscription cancels its pull request (mqtt/feed.c). */
+    if (r->reply.len == 0 && slice_starts(r->data, SLICE_LIT(PULL_CANCEL "$MQTT.sub.")))
         cancel(c, slice_from(r->data, sizeof PULL_CANCEL - 1), now);
     else if (r->reply.len == 0)
         cancel(c, pull_cancel_target(r->data), now);

@@ -6,7 +6,8 @@
 
 #include "store/format/bytes.h"
 
-#define PURGE_LIST_MAX 256 /* messages; every consumer that the purge concerns looks at each */
+/* The most messages in a list. Every consumer that the purge concerns examines each of them. */
+#define PURGE_LIST_MAX 256
 
 struct consumer;
 

@@ -6,9 +6,10 @@
 
 #include <midge/headers.h>
 
-/* A copy in another domain is fed over a leaf connection, which may be narrow or have a rate limit, and which
- * carries everything else too. Its window starts small, and grows while replies wait in no queue. If they do,
- * a probe measures the copy's own part of the delay, so that it does not give way to other traffic. */
+/* The first flow control window for a mirror or source in another domain. Such a stream is fed over a leaf
+ * connection, which may be slow or rate-limited and carries all other traffic too. The window grows while
+ * replies show no queueing delay. If they do, a probe measures this consumer's own part of the delay, so that
+ * the window does not shrink because of other traffic. */
 #define REMOTE_WINDOW_MIN (4 << 10)
 /* One probe can open the window this far. Then it only doubles, because both requests can still arrive
  * together. */
@@ -16,12 +17,14 @@
 #define REMOTE_QUEUEING    (NS_PER_SECOND / 2) /* what one window may add to a round trip */
 /* A longer round trip includes a queue, or its reply is not permitted. */
 #define LONGEST_PATH (2 * NS_PER_SECOND)
-/* No window grows beyond this round trip, which many copies share. */
+/* No window grows once the round trip is this long, because many mirrors and sources may share the link. */
 #define LONGEST_QUEUE (5 * NS_PER_SECOND)
-/* From this round trip on, the other traffic may be other copies. */
+/* From this round trip on, the competing traffic may be that of other mirrors or sources, so the consumer no
+ * longer claims a longer queue. */
 #define CROWDED_MAX (2 * NS_PER_SECOND)
-/* A request that a probe follows must leave in a write of its own. In one compressed block or TLS record with
- * the messages, it would arrive with the probe. */
+/* Deliveries pause this long after a flow control request that a probe will follow, so that the request
+ * leaves in a write of its own. In one compressed block or TLS record with the messages, it would arrive
+ * together with the probe. */
 #define HEAD_START (10 * MS)
 
 static void set_flow_window(struct consumer *c, int64_t bytes);
@@ -68,8 +71,9 @@ void send_heartbeat(struct consumer *c, slice to)
         stalled.len > 0 ? "\r\n" : "");
 }
 
-/* Clients take a heartbeat for the end of a list, so a consumer that waits for a tier is not idle. Mirrors
- * and sources would replace a silent consumer again and again. */
+/* Returns true if no heartbeat is to be sent, because the consumer waits for a download from a tier. Clients
+ * would take a heartbeat for the end of the messages. Mirrors and sources do get heartbeats, because they
+ * would otherwise keep replacing the consumer. */
 static bool withholds_heartbeat(const struct consumer *c)
 {
     bool has_tier = store_local(c->stream->store) != c->stream->store;
@@ -88,7 +92,8 @@ void push_heartbeat(struct consumer *c, int64_t now)
     send_heartbeat(c, c->config.deliver_subject);
     if (c->config.ack_policy == CONSUMER_ACK_FLOW_CONTROL && state_of(c)->pending.count > 0 && !c->flow.open)
         request_flow_control(c, now);
-    /* Without any reply, the window opens by steps to where the Go server's begins. */
+    /* If the client has never replied to flow control, the window doubles at each heartbeat up to the Go
+     * server's initial size. */
     if (c->flow.open && c->flow.fastest == 0 && now - c->flow.asked_at >= LONGEST_PATH &&
         c->flow.window < FLOW_WINDOW_MIN && window_is_full(c)) {
         set_flow_window(c, 2 * c->flow.window);
@@ -104,7 +109,8 @@ bool window_is_full(const struct consumer *c)
     return c->flow.window > 0 && c->flow.bytes > c->flow.window;
 }
 
-/* The window of a mirror or source waits in a server's memory whenever that stream's disk is behind. */
+/* Sets the flow control window. For a mirror or source it is limited by the memory budget, because a whole
+ * window waits in memory whenever that stream's disk lags. */
 static void set_flow_window(struct consumer *c, int64_t bytes)
 {
     bool feeds_stream = c->config.direct || c->config.sourcing;
@@ -124,17 +130,20 @@ void begin_flow_control(struct consumer *c)
     set_flow_window(c, feeds_other_domain(c) ? REMOTE_WINDOW_MIN : FLOW_WINDOW_MIN);
 }
 
-/* Resizes a remote window that has added `own` to a round trip of `took`. It doubles at most so many times.
- */
+/* Resizes the window of a mirror or source in another domain. `took` is the round trip, and `own` the part of
+ * it that this consumer's data has caused. The window is halved, kept, or doubled at most `doublings`
+ * times. */
 static void resize_window(struct consumer *c, int64_t own, int64_t took, unsigned doublings)
 {
     int64_t window = c->flow.window;
-    /* Beside the queue of other traffic, a copy needs as large a one for an equal share of the link. */
+    /* If other traffic has built up a queue, this consumer needs an equally long queue to get an equal share
+     * of the link. */
     bool is_crowded_out = took - own > REMOTE_QUEUEING && took < CROWDED_MAX;
     int64_t allowed = is_crowded_out ? 2 * REMOTE_QUEUEING : REMOTE_QUEUEING;
     if (own > allowed && window / 2 >= REMOTE_WINDOW_MIN)
         window /= 2;
-    /* Further doublings keep a margin, because many copies may take them at once. */
+    /* Further doublings keep a margin, because many consumers on the link may double their windows at
+     * once. */
     for (unsigned i = 0; i < doublings && took < LONGEST_QUEUE && own < allowed / (i == 0 ? 2 : 4); i++) {
         window *= 2;
         own *= 2;
@@ -161,7 +170,7 @@ static void end_probe(struct consumer *c, int64_t now)
     resize_window(c, own, p->first_took, doublings);
 }
 
-/* Resizes the window after a reply that has taken so long. */
+/* Resizes the window after a flow control reply whose round trip was `took`. */
 static void adapt_window(struct consumer *c, int64_t took, int64_t now)
 {
     struct flow *f = &c->flow;
@@ -174,10 +183,13 @@ static void adapt_window(struct consumer *c, int64_t took, int64_t now)
     f->queued = queued >= REMOTE_QUEUEING / 2;
     if (f->probe.open && f->probe.first_took == 0)
         f->probe.first_took = took;
-    else if (f->probe.open) /* A copy replies only to the last of the requests that wait for its disk. */
+    /* A mirror or source replies only to the last of the requests that wait for its disk, so this reply ends
+     * the probe. */
+    else if (f->probe.open)
         end_probe(c, now);
     else if (!f->queued && window_is_full(c))
-        resize_window(c, queued, took, took > REMOTE_QUEUEING ? 2 : 1); /* Long rounds are few. */
+        /* A long round trip allows two doublings, because chances to grow are rare. */
+        resize_window(c, queued, took, took > REMOTE_QUEUEING ? 2 : 1);
 }
 
 /* Draws the id of a request, and sends it. */
@@ -199,8 +211,8 @@ static void request_flow_control(struct consumer *c, int64_t now)
     send_flow_request(c, c->flow.id);
 }
 
-/* A heartbeat requests the acks of an idle consumer. Steady deliveries put it off, and so request them too.
- */
+/* Returns true if a consumer with the flow control ack policy must request acks now. An idle consumer
+ * requests them with its heartbeat, but steady deliveries postpone the heartbeat. */
 static bool acks_are_due(const struct consumer *c, int64_t now)
 {
     const struct consumer_config *k = &c->config;
@@ -244,7 +256,8 @@ static bool number_in(slice hdr, slice name, uint64_t *out)
     return true;
 }
 
-/* The last token of both forms of the subject is the request's own. */
+/* Returns true if the subject's last token is this id. Both forms of the flow control subject end with the
+ * request's id. */
 static bool has_id(slice subject, const uint8_t *id, size_t n)
 {
     return subject.len > n && subject.ptr[subject.len - n - 1] == '.' &&
@@ -259,7 +272,8 @@ static void confirm_window(struct consumer *c, int64_t now)
     f->bytes = f->bytes > f->asked ? f->bytes - f->asked : 0;
     f->asked = 0;
     f->open = false;
-    if (window_is_full(c)) /* No delivery would cause the next request. */
+    /* A full window allows no delivery that would trigger the next request, so it is sent here. */
+    if (window_is_full(c))
         request_flow_control(c, now);
 }
 
@@ -299,7 +313,7 @@ static void fill_bucket(struct consumer *c, int64_t now)
     double more = (double)passed / (double)NS_PER_SECOND * (double)bytes_a_second;
     double room = (double)(burst(c) - c->rate_tokens);
     if (more < 1 && room >= 1)
-        return; /* too short a time to count */
+        return; /* Less than one byte has accrued, so rate_at is left unchanged. */
     c->rate_tokens = more >= room ? burst(c) : c->rate_tokens + (int64_t)more;
     c->rate_at = now;
 }

@@ -2,8 +2,8 @@
  * has an entry in the heap, no later than its timeout. The message's own record has the exact time. */
 #include "jetstream/consumer/consumer_private.h"
 
-#define SLACK     MS   /* messages that are due within it are taken together */
-#define STEP_SIZE 1024 /* due messages taken in one go */
+#define SLACK     MS   /* Ack timeouts that lie within this time of each other are handled together. */
+#define STEP_SIZE 1024 /* The most timed-out messages that one check handles. */
 
 uint64_t redeliveries_of(const struct consumer *c, uint64_t seq)
 {
@@ -51,7 +51,7 @@ void expect_ack(struct consumer *c, uint64_t seq, int64_t sent_at)
     if (c->config.ack_wait <= 0)
         return;
     const struct due d = {sent_at + ack_wait_of(c, seq), seq};
-    /* Entries that acks have left behind are swept out as soon as they are the most. */
+    /* Acks leave stale entries in the heap. It is rebuilt once they are the majority. */
     if (c->due.count > 2 * state_of(c)->pending.count + STEP_SIZE || !due_heap_push(&c->due, d))
         expect_all(c, d.at + SLACK);
     else
@@ -72,7 +72,9 @@ static int rising(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-/* The one on top of the heap: is it due? What is not pending, or queued already, is forgotten. */
+/* Pops the first entry of the heap, and returns true with its sequence if the message's ack has timed out. An
+ * entry that is not due yet is pushed back with its exact time. An entry whose message awaits no ack, or is
+ * queued already, is dropped. */
 static bool take_due(struct consumer *c, int64_t now, uint64_t *seq)
 {
     struct due d = *due_heap_first(&c->due);
@@ -162,7 +164,8 @@ void check_due(struct consumer *c, int64_t now)
     if (count > 0)
         qsort(due, count, sizeof due[0], rising);
     for (size_t i = 0; i < count; i++) {
-        if (i == 0 || due[i] != due[i - 1]) /* each delivery has left an entry */
+        /* A message can appear several times, because each delivery adds an entry to the heap. */
+        if (i == 0 || due[i] != due[i - 1])
             retry(c, due[i], now);
     }
     first = due_heap_first(&c->due);

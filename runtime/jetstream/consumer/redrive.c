@@ -26,13 +26,14 @@
 #include <stdio.h>
 
 #define REPLY_TIMEOUT (2 * NS_PER_SECOND)
-/* after which a request ends with `more`, before its client gives up */
+/* After this time a request ends with `more`, so that the reply comes before its client times out. */
 #define PAGE_TIME     (2 * NS_PER_SECOND)
 #define READ_RETRY    (10 * MS)
 #define CLEANUP_RETRY (10 * NS_PER_SECOND)
 #define RELEASE_STEP  1024
-#define TOKEN_BIT     (UINT64_C(1) << 63) /* distinguishes the replies from those to dead letters */
-#define BODY_MAX      4096
+/* This bit distinguishes the replies to a redrive's requests from the replies to dead letters. */
+#define TOKEN_BIT (UINT64_C(1) << 63)
+#define BODY_MAX  4096
 
 enum { LETTERS_STREAM = 1, LETTERS_DOMAIN }; /* the keys of REMARK_LETTERS */
 
@@ -107,8 +108,8 @@ enum step {
     STEP_REREAD,  /* waits for this stream's store, and then gets the same letter again */
     STEP_STORE,   /* awaits the PubAck of this stream */
     STEP_DELETE,  /* awaits the letter's deletion */
-    STEP_UNSEEN,  /* goes through the held messages that have no letter */
-    STEP_RELEASE, /* goes through the held messages */
+    STEP_UNSEEN,  /* Iterates over the held messages that have no dead letter. */
+    STEP_RELEASE, /* Iterates over the held messages to release them. */
 };
 
 struct redrive {
@@ -117,14 +118,17 @@ struct redrive {
     struct codec_out stream; /* the dead-letter stream's name */
     struct codec_out filter; /* the dead-letter subject, as a pattern */
     enum step step;
-    uint64_t token;         /* of the request that is in flight */
-    uint64_t at;            /* the sequence of the letter in hand, or from which the next one is sought */
-    uint64_t marked;        /* the message that was marked for that letter, or 0 */
+    uint64_t token; /* Identifies the request that is in flight. */
+    /* The sequence of the current dead letter, or the sequence from which the next one is searched. */
+    uint64_t at;
+    /* The message that was marked CONSUMER_REDRIVING for the current dead letter, or 0. */
+    uint64_t marked;
     struct seq_queue ready; /* marked messages whose letters are deleted */
     int64_t until;
-    uint64_t acknowledged; /* the message of that letter if a late ack has finished it, or 0 */
+    uint64_t acknowledged; /* The message of the current dead letter if a late ack has finished it, or 0. */
     uint64_t done, left, skipped;
-    const char *why_left; /* of the last letter that was left */
+    /* The reason why the last dead letter that counts in `left` could not be redriven. */
+    const char *why_left;
 };
 
 static bool is_cleanup(const struct redrive *r)
@@ -132,7 +136,8 @@ static bool is_cleanup(const struct redrive *r)
     return r->reply.len == 0;
 }
 
-/* Forgets that the dead letters first..last are to be deleted. Returns true if one was. */
+/* Removes the dead letters first..last from the record of those to be deleted (REMARK_SPENT). Returns true if
+ * it removed any. */
 static bool forget_spent(struct consumer *c, uint64_t first, uint64_t last, int64_t now)
 {
     const struct seqmap_entry *e;
@@ -204,7 +209,7 @@ static void let_out(struct consumer *c, uint64_t seq, int64_t now)
     make_ready(c);
 }
 
-/* Returns the first message after `seq` that has the mark, or 0. */
+/* Returns the first message after `seq` that is marked CONSUMER_REDRIVING, or 0. */
 static uint64_t next_redriving(const struct consumer *c, uint64_t seq)
 {
     const struct seqmap *pending = &state_of(c)->pending;
@@ -327,7 +332,7 @@ static void find_stream(struct consumer *c, int64_t now)
     call_api(c, STEP_FIND, "NAMES", &w, now);
 }
 
-/* Goes on after the last letter. */
+/* Continues after the last dead letter: ends a cleanup, or moves a redrive on to STEP_UNSEEN. */
 static void end_letters(struct consumer *c, int64_t now)
 {
     if (is_cleanup(c->redrive)) {
@@ -387,7 +392,8 @@ static void delete_letter(struct consumer *c, int64_t now)
     call_api(c, STEP_DELETE, "MSG.DELETE.", &w, now);
 }
 
-/* Goes on after the letter in hand. With a reason, that letter should have been redriven and cannot be. */
+/* Moves on to the next dead letter. A `reason` other than NULL says why the current one could not be
+ * redriven. */
 static void pass_letter(struct consumer *c, const char *reason, int64_t now)
 {
     struct redrive *r = c->redrive;
@@ -449,8 +455,8 @@ static void store_again(struct consumer *c, const struct dead_letter_view *v, co
     free(hdr.ptr);
 }
 
-/* The message takes the consumer sequence of the next delivery, like one that waits for its key. Returns
- * false if the request has failed. */
+/* Makes the message pending again with the mark CONSUMER_REDRIVING. It takes the consumer sequence of the
+ * next delivery, like a parked message. Returns false if that has failed, which ends the request. */
 static bool mark_again(struct consumer *c, uint64_t seq, int64_t now)
 {
     const struct consumer_entry e = {CONSUMER_ENTRY_DELIVERED, next_delivery(c), seq, 1, CONSUMER_REDRIVING};
@@ -486,7 +492,8 @@ static int64_t id_hash(const struct dead_letter_view *v)
     return (int64_t)(hash_bytes(v->id, 0) >> 1);
 }
 
-/* Disposes of the letter of a message that is still in its stream. One kept letter for each is enough. */
+/* Deletes the dead letter of a message that is still in its stream, or keeps it if a limit could remove the
+ * message. At most one dead letter is kept for each message. */
 static void keep_or_delete(struct consumer *c, const struct dead_letter_view *v, int64_t now)
 {
     struct redrive *r = c->redrive;
@@ -515,14 +522,16 @@ static bool will_pass_over(const struct consumer *c, const struct dead_letter_vi
            (store_subject_state(c->stream->store, v->subject, &on) != STORE_OK || on.last != v->seq);
 }
 
-/* A worker that terminates a message and then acknowledges it has not done the job. */
+/* Returns true if the message was acknowledged after it became a dead letter. An ack after a termination does
+ * not count, because that client has not processed the message. */
 static bool has_late_ack(const struct consumer *c, const struct dead_letter_view *v)
 {
     const struct remark ack = remark_on(c, REMARK_LATE_ACK, v->seq);
     return ack.a != 0 && ack.b == v->ts && !v->terminated;
 }
 
-/* Deletes the letter of a finished job, and lets its key go on if that has stopped. */
+/* Deletes the dead letter of a message that was acknowledged late. If the message is held, this settles it,
+ * which releases its key. */
 static void skip_letter(struct consumer *c, uint64_t seq, bool is_held, int64_t now)
 {
     if (is_held)
@@ -561,8 +570,9 @@ static void redrive_letter(struct consumer *c, const struct dead_letter_view *v,
     }
 }
 
-/* Deletes the letter if its message is finished, and returns false if a redrive has to look at it instead.
- * The id is compared because the dead-letter stream may be a new one. `v` is NULL for a foreign message. */
+/* Deletes the dead letter if its message is finished. Returns false if a redrive has to examine the dead
+ * letter instead. The id is compared because the dead-letter stream may have been created again. `v` is NULL
+ * if the message is not a dead letter of this consumer. */
 static bool take_spent(struct consumer *c, uint64_t seq, const struct dead_letter_view *v, int64_t now)
 {
     struct redrive *r = c->redrive;
@@ -818,7 +828,7 @@ void consumer_redrive(struct consumer *c, const struct consumer_request *m, bool
                           .step = release ? STEP_RELEASE : STEP_FIND,
                           .at = body.start_seq > 0 ? body.start_seq : 1,
                           .until = now + PAGE_TIME};
-    redrive_free(c); /* A cleanup goes on after the request. */
+    redrive_free(c); /* This aborts a running cleanup, which starts again after the request. */
     c->redrive = r;
     codec_out_put(&r->reply, m->reply);
     codec_out_put(&r->stream, body.stream);

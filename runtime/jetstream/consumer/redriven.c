@@ -46,8 +46,8 @@ void redriven_removed(struct consumer *c, uint64_t seq, int64_t now)
         seqmap_remove(&c->redriven->unseen, seq);
 }
 
-/* A repeated ack of a message without a dead letter looks the same. No redrive removes its remark, so the
- * oldest ones give way. */
+/* A repeated ack of a message without a dead letter cannot be told from a late ack. No redrive ever removes
+ * its remark, so the oldest remarks are dropped above LATE_ACKS_MAX. */
 void redriven_note_late_ack(struct consumer *c, uint64_t seq, int64_t ts, int64_t now)
 {
     if (ts < 0 || !remark(c, (struct remark){REMARK_LATE_ACK, seq, .a = 1, .b = ts}, now))

@@ -10,7 +10,8 @@
 bool consumer_needs(const struct consumer *c, uint64_t seq)
 {
     const struct consumer_state *s = state_of(c);
-    if (seqmap_get(&s->redelivered, seq) != NULL) /* past max_deliver it waits for a late ack */
+    /* A message that has exhausted max_deliver is kept for a late ack. */
+    if (seqmap_get(&s->redelivered, seq) != NULL)
         return true;
     if (remark_on(c, REMARK_RESET, REMARK_ONLY).b !=
         0) /* A crash can still undo a reset (release_skipped). */
@@ -18,7 +19,8 @@ bool consumer_needs(const struct consumer *c, uint64_t seq)
     return seq > s->delivered.stream || seqmap_get(&s->pending, seq) != NULL;
 }
 
-/* The stored floor stays behind where nothing is pending: what was passed over needs no ack. */
+/* While nothing is pending, the stored floor lags behind the cursor. The cursor is then the floor, because
+ * skipped messages need no ack. */
 uint64_t consumer_floor(const struct consumer *c)
 {
     const struct consumer_state *s = state_of(c);
@@ -60,14 +62,14 @@ static void forget(struct consumer *c, uint64_t seq, slice reason, int64_t now)
         settle(c, dseq, seq, false, now);
     }
     if (delivered && reason.len > 0) {
-        c->last_ack = wall_of(c, now); /* it counts as one */
+        c->last_ack = wall_of(c, now); /* The removal counts as an ack. */
         advise_terminated(c, dseq, seq, again > 0 ? again : 1, reason, now);
     }
     make_ready(c);
 }
 
-/* Sequences first..last. `all`: every message of this consumer in the range is gone; otherwise the store is
- * asked about each. */
+/* A range of sequences with removed messages. If `all` is set, every message of this consumer in the range is
+ * gone. Otherwise each one is looked up in the store. */
 struct gap {
     uint64_t first, last;
     bool all;
@@ -94,7 +96,8 @@ static enum store_rc look_up(struct store *store, uint64_t seq, struct store_ran
     return seq < deleted->first ? STORE_OK : store_subject_at(store, seq, &subject);
 }
 
-/* If the store cannot tell yet, as when a tier has to load an index, check_floor continues from there. */
+/* Drops the messages of `map` that lie in the gap and are gone. If the store cannot answer yet, as when a
+ * tier has to load an index, check_floor continues from that message later. */
 static void forget_in(struct consumer *c, const struct seqmap *map, struct gap gap, slice reason, int64_t now)
 {
     const struct seqmap_entry *e;
@@ -162,7 +165,8 @@ void check_floor(struct consumer *c, int64_t now)
     forget_missing(c, first, UINT64_MAX, SLICE_LIT("Message deleted by stream limits"), now);
 }
 
-/* The stream reports only the removals that match the present filters. */
+/* Messages that were delivered under earlier filters must be checked here, because the stream reports only
+ * the removals that match the current filters. */
 void check_refiltered(struct consumer *c, int64_t now)
 {
     struct store_state st;
@@ -184,7 +188,8 @@ static void skip_removed(struct consumer *c, uint64_t next, bool purged, int64_t
     undo_note_position(c);
     next = next > first ? next : first;
     c->next = c->next > next ? c->next : next;
-    /* After a skip past a pending job, a sweep could not repeat its removal (skipped_through). */
+    /* A work queue consumer with pending messages does not skip to its stored cursor. After a skip past a
+     * pending message, the retention sweep could not repeat that message's removal (see skipped_through). */
     bool has_jobs = c->stream->config->retention == RETENTION_WORKQUEUE && state_of(c)->pending.count > 0;
     next = purged && !has_jobs && stored_cursor(c) > next ? stored_cursor(c) : next;
     if (state_of(c)->delivered.stream + 1 < next) /* `next` is 0 in a stream that was always empty. */
@@ -213,7 +218,7 @@ static bool subtract_listed(struct consumer *c, const struct purge_list *list)
     return true;
 }
 
-/* How the messages of a purge and those of this consumer lie to each other. */
+/* How much of this consumer's subjects the filter of a purge covers. */
 enum overlap { OVERLAP_NONE, OVERLAP_SOME, OVERLAP_ALL };
 
 static enum overlap overlap_of(const struct consumer *c, slice purged)
@@ -269,14 +274,16 @@ void consumer_rewound(struct consumer *c, uint64_t last, int64_t now)
         last = c->config.opt_start_seq - 1;
     if (remark_on(c, REMARK_RESET, REMARK_ONLY).a > last)
         last = remark_on(c, REMARK_RESET, REMARK_ONLY).a - 1;
-    if (consumer_store_reconcile(c->store, last) && delivered > last) /* in the words of the Go server */
+    /* The log text is that of the Go server. */
+    if (consumer_store_reconcile(c->store, last) && delivered > last)
         consumer_log(c, 2, "delivered sequence %llu past last stream sequence of %llu",
                      (unsigned long long)delivered, (unsigned long long)last);
-    if (c->next > stored_cursor(c)) /* It may have passed a message that is back. */
+    /* The consumer may have skipped a message that the rollback has restored. */
+    if (c->next > stored_cursor(c))
         c->next = stored_cursor(c);
     if (c->next > last + 1)
         c->next = last + 1;
-    (void)lasts_load(c, state_of(c)->lasts_through); /* find_next reports a failure */
+    (void)lasts_load(c, state_of(c)->lasts_through); /* If the load fails, find_next reports the failure. */
     seqmap_remove_above(&c->again.places, last);
     seqmap_remove_above(&c->revived.places, last);
     apply_settings(c);

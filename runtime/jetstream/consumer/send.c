@@ -3,7 +3,9 @@
 
 #include "codec/sink.h"
 
-#define RETRY (250 * MS) /* after a delivery that met nobody though somebody is there */
+/* The delay before another attempt, after an allocation failure or after a bound push consumer's delivery has
+ * found no subscriber. */
+#define RETRY (250 * MS)
 
 static bool may_deliver(const struct consumer *c, int64_t now)
 {
@@ -12,7 +14,7 @@ static bool may_deliver(const struct consumer *c, int64_t now)
     return is_push(c) ? c->bound && !c->blocked && !window_is_full(c) : c->waiting.count > 0;
 }
 
-/* headers_only: the payload's length instead of the payload. */
+/* For headers_only, replaces the payload by a Nats-Msg-Size header. Returns false on allocation failure. */
 static bool strip(struct store_msg *m, struct header_room *room)
 {
     uint8_t digits[20];
@@ -77,7 +79,8 @@ static enum sent push(struct consumer *c, const struct candidate *m, const struc
     return sent;
 }
 
-/* The request has got a message: what is left of it? */
+/* Subtracts a delivered message from the pull request, and ends the request if its batch or its bytes are
+ * used up. */
 static void charge(struct consumer *c, struct request *r, size_t size, int64_t now)
 {
     r->left--;
@@ -99,7 +102,8 @@ static void charge(struct consumer *c, struct request *r, size_t size, int64_t n
     }
 }
 
-/* The next one in the queue is tried when this one has gone or its reader is behind. */
+/* Delivers the message to a waiting pull request. Returns SENT_ELSE if that request has lost its subscriber
+ * or meets backpressure, so that the next request is tried. */
 static enum sent serve(struct consumer *c, const struct candidate *m, struct store_msg *msg, slice reply,
                        struct header_room *room, int64_t now)
 {
@@ -125,7 +129,7 @@ static enum sent serve(struct consumer *c, const struct candidate *m, struct sto
     return sent;
 }
 
-/* Without acks the stream need not keep it for this consumer. */
+/* If the consumer takes no acks, reports that it no longer needs the delivered message. */
 static void release(struct consumer *c, uint64_t seq)
 {
     if (c->config.ack_policy == CONSUMER_ACK_NONE && keeps_interest(c))
@@ -178,7 +182,8 @@ static bool prepare(struct consumer *c, int64_t now)
     return (!c->seeking || seek_start(c, now)) && lasts_continue(c, now) && count_step(c) && count_new(c);
 }
 
-/* The stream gets no message during a batch, so a count that covers the next one is still complete. */
+/* Returns true if `prepare` need not run again. The stream stores no message during a batch, so a count that
+ * covers the next sequence is still complete. */
 static bool is_still_prepared(const struct consumer *c)
 {
     return !c->counting && !c->lasts.stale && !c->lasts.loading && c->next <= c->counted;

@@ -20,7 +20,8 @@ static bool stands_at(const struct seq_queue *q, uint64_t place)
     return e != NULL && e->a == place + 1;
 }
 
-/* Room for one more: by closing the gaps when half of the ring is gaps, else by a larger one. */
+/* Makes room for one more sequence. It compacts the ring if at least half of the slots are stale, and
+ * otherwise doubles it. Returns false on allocation failure. */
 static bool make_room(struct seq_queue *q)
 {
     struct seq_queue fresh = {.cap = q->cap == 0 ? 16 : q->places.count > q->cap / 2 ? q->cap * 2 : q->cap};
@@ -59,7 +60,7 @@ static __attribute__((noinline)) uint64_t find_front(struct seq_queue *q)
         if (stands_at(q, q->front))
             return *at(q, q->front);
     }
-    seq_queue_free(q); /* An idle consumer keeps no memory for what it once had. */
+    seq_queue_free(q); /* The queue is empty, so its memory is freed. An idle consumer then holds none. */
     return 0;
 }
 

@@ -6,7 +6,8 @@
 #include "store/tail.h"
 #include "tier/tier.h"
 
-/* With one message for each subject the stream itself is the list. */
+/* Returns true if the consumer needs a list of each subject's last message. A stream that keeps one message
+ * per subject needs no list. */
 static bool needs_lasts(const struct consumer *c)
 {
     return c->config.deliver_policy == DELIVER_LAST_PER_SUBJECT && c->config.opt_start_seq == 0 &&
@@ -25,8 +26,9 @@ static enum store_rc last_of_each(struct consumer *c, const struct store_state *
     return rc;
 }
 
-/* Over all filters: the highest last match, or the lowest first match if that is above *start. A filter
- * with matches on both sides of *start leaves it where it is. */
+/* Adjusts *start to the filters. With `last`, sets it to the last message that matches any filter. Otherwise
+ * raises it to the first match, if that lies above *start. A filter with matches on both sides of *start
+ * leaves it unchanged. */
 static enum store_rc match_at(struct consumer *c, const struct store_state *st, bool last, uint64_t *start)
 {
     const struct store_filter f = filter_of(c);
@@ -138,7 +140,8 @@ void consumer_stream_caught_up(struct consumer *c, int64_t now)
     if (!c->is_new || state_of(c)->delivered.consumer > 0 || c->config.opt_start_seq > 0 ||
         c->config.deliver_policy == DELIVER_ALL || st.last < c->next || st.last <= state_of(c)->lasts_through)
         return;
-    if (start_of(c, &st, &start) != STORE_OK) /* The earlier start skips nothing. */
+    /* After a failure the consumer keeps its earlier start, which skips no message. */
+    if (start_of(c, &st, &start) != STORE_OK)
         return;
     uint64_t lasts_through = c->lasts.loading || c->lasts.left > 0 ? st.last : 0;
     if (start <= c->next && lasts_through == 0)
@@ -157,7 +160,8 @@ uint64_t choose_start_again(struct consumer *c)
     struct store_state st;
     uint64_t start = c->config.opt_start_seq, next = c->next;
     store_state(c->stream->store, &st);
-    c->next = 0; /* The list of last messages begins there. */
+    /* The list of last messages is loaded from c->next on, so this makes it cover the whole stream. */
+    c->next = 0;
     enum store_rc rc = start > 0 ? STORE_OK : start_of(c, &st, &start);
     c->next = next;
     if (rc == STORE_OK && (c->lasts.loading || c->lasts.left > 0))
@@ -186,7 +190,8 @@ enum store_rc choose_start(struct consumer *c, int64_t now)
                                      .stream = c->next,
                                      .count = c->lasts.loading || c->lasts.left > 0 ? st.last : 0};
     rc = consumer_apply(c->store, &e, wall_of(c, now));
-    /* A replica that is about to be rolled back may close before the consumer's first run (epochs.h). */
+    /* The stream's term is recorded now, because a replica that is about to be rolled back may close before
+     * the consumer's first run (epochs.h). */
     const struct stream_epochs *epochs = &c->stream->epochs;
     if (rc != STORE_OK || epochs->group == 0 || epochs->log_term == 0 || c->config.direct)
         return rc;

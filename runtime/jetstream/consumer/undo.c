@@ -39,7 +39,8 @@ static bool may_roll_back(const struct consumer *c)
 /* An element of `undo_positions`: the consumer was at `next` when undelivered messages were removed. */
 struct undo_position {
     uint64_t mark, next;
-    uint64_t removed; /* the stream's sequences without a message, whose number only a rollback lowers */
+    /* The number of the stream's sequences that have no message. Only a rollback lowers it. */
+    uint64_t removed;
 };
 
 static uint64_t removed_count(const struct consumer *c)
@@ -100,7 +101,8 @@ void undo_note_start(struct consumer *c, uint64_t at, bool resumes)
         undo_trim(c);
         at = earlier(at, trim_positions(c, 0));
         for (size_t i = 0; i < c->undo.len; i += record_at(c, i).size)
-            at = earlier(at, record_at(c, i).message.pending.key); /* It is 0 for an exhausted message. */
+            /* The key is 0 for an exhausted message, and `earlier` ignores a 0. */
+            at = earlier(at, record_at(c, i).message.pending.key);
         if (c->undo_start.mark > p.durable && c->undo_start.next < at)
             at = c->undo_start.next;
     }
@@ -116,7 +118,8 @@ static uint64_t corrected_start(struct consumer *c)
     return !is_void ? 0 : c->undo_start.next > 0 ? c->undo_start.next : choose_start_again(c);
 }
 
-/* What the consumer has delivered while the write was under way is delivered again. */
+/* Moves the consumer back to its position before the removals that were rolled back, or to `start` if that is
+ * lower. Messages that it has delivered since are delivered again. */
 static void undo_position(struct consumer *c, uint64_t start)
 {
     uint64_t next = earlier(trim_positions(c, UINT64_MAX), start);
@@ -127,7 +130,8 @@ static void undo_position(struct consumer *c, uint64_t start)
     bool delivered = state_of(c)->delivered.stream >= next;
     (void)consumer_store_reconcile(c->store, next - 1);
     consumer_store_set_lasts_through(c->store, lasts_through);
-    if (delivered && state_of(c)->delivered.stream < next - 1) /* Acks above the last pending message hold. */
+    /* The acks above the last pending message remain valid. */
+    if (delivered && state_of(c)->delivered.stream < next - 1)
         consumer_store_raise(c->store, next - 1);
     seqmap_remove_above(&c->again.places, next - 1);
     seqmap_remove_above(&c->revived.places, next - 1);
@@ -135,7 +139,8 @@ static void undo_position(struct consumer *c, uint64_t start)
 
 /* ---- pending messages ---- */
 
-/* A rollback also moves the watermark, so the store has to confirm each removal. */
+/* A rollback also moves the durable watermark, so a record is dropped only if the store confirms that its
+ * message is gone. */
 void undo_trim(struct consumer *c)
 {
     struct store_progress p;
@@ -205,7 +210,7 @@ void undo_removals(struct consumer *c, int64_t now)
     uint64_t start = corrected_start(c);
     undo_position(c, start);
     if (c->config.deliver_policy == DELIVER_LAST && state_of(c)->delivered.consumer == 0)
-        raise_start(c, start, now); /* A later match may be back. */
+        raise_start(c, start, now); /* The rollback may have restored a later matching message. */
     if (!complete)
         consumer_log(c, 3, "out of memory: messages whose removal has failed may not be redelivered");
     if (!any)

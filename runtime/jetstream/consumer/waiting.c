@@ -22,7 +22,8 @@ static void link_after(struct waiting *w, struct request *r, struct request *bef
     *(r->next != NULL ? &r->next->prev : &w->last) = r;
 }
 
-/* To the end; with priorities behind the last one that is not of a higher number. */
+/* Links the request at the end of the queue or, under the prioritized policy, after the last request whose
+ * priority number is not higher. */
 static void link_request(struct consumer *c, struct request *r)
 {
     struct request *before = c->waiting.last;
@@ -37,7 +38,7 @@ static int64_t earlier(int64_t a, int64_t b)
     return a < b ? a : b;
 }
 
-/* When it has to be looked at. */
+/* Returns the request's next deadline: its expiry, the end of its wait for acks, or its heartbeat. */
 static int64_t next_look(const struct request *r)
 {
     int64_t at = r->expires > 0 ? r->expires : CONSUMER_IDLE;
@@ -89,8 +90,9 @@ void waiting_end(struct consumer *c, struct request *r)
 
 /* ---- requests whose client is away ---- */
 
-/* The server's own readers, which have a "$" subject, count their pulls and send new ones. The reply subject
- * that an import has made never returns. */
+/* Returns true if the request is worth keeping in case its subscriber returns. The server's own readers,
+ * whose reply subjects start with "$", count their pulls and send new ones. A reply subject that an import
+ * has made ("_R_.") never gets its subscriber back. */
 static bool may_return(const struct request *r)
 {
     return r->expires > 0 && !r->no_wait && r->reply.ptr[0] != '$' &&
@@ -140,7 +142,8 @@ void waiting_recall(struct consumer *c)
         readmit(c, take_absent(&c->waiting, &c->waiting.absent));
 }
 
-/* Returns when to check again. */
+/* Frees the set-aside requests that have expired, and queues those whose subscriber is back. Returns the time
+ * of the next check. */
 static int64_t check_absent(struct consumer *c, int64_t now)
 {
     int64_t look = CONSUMER_IDLE;
@@ -176,7 +179,8 @@ void waiting_free(struct consumer *c)
         free(take_absent(&c->waiting, &c->waiting.absent));
 }
 
-/* Returns true if it has taken the request out of the queue. */
+/* Ends a request that has expired or, with no_wait, is finished, and sets aside a request without a
+ * subscriber. Returns true if the request has left the queue. */
 static bool is_over(struct consumer *c, struct request *r, bool at_end, int64_t now)
 {
     if (r->expires > 0 && r->expires <= now) {
@@ -213,15 +217,16 @@ uint64_t waiting_sweep(struct consumer *c, bool at_end, int64_t now)
         wanted += (uint64_t)r->left;
         look = earlier(look, next_look(r));
     }
-    if (c->waiting.absent != NULL) /* The loop may have added it. */
+    if (c->waiting.absent != NULL) /* The loop above may have set this request aside. */
         look = earlier(look, next_absence_check(c->waiting.absent, now));
     set_timer(c, TIMER_REQUESTS, look);
     return wanted;
 }
 
-/* Status 404 would end a job that has a backlog. A client without an expiry may be acknowledging as it reads.
- * One with an expiry collects a batch, and gets what it has at once. Some clients take status 408 without a
- * message for their own timeout, so an empty pull gives the other workers time to acknowledge. */
+/* These requests do not get status 404, which would tell the client that a consumer with a backlog is empty.
+ * A client without an expiry may be acknowledging as it reads, so it waits briefly. A client with an expiry
+ * collects a batch, so its request ends at once. A request without any message waits longer for the acks of
+ * other clients, because some clients take an empty 408 for their own timeout. */
 void waiting_await_acks(struct consumer *c, int64_t now)
 {
     for (struct request *r = c->waiting.first; r != NULL; r = r->next) {

@@ -65,7 +65,7 @@ static bool lacks_listener(const struct consumer *c)
 static const struct {
     bool (*applies)(const struct consumer *);
     const char *text;
-    bool transient; /* it may hold only because the server is starting */
+    bool transient; /* The condition may hold only because the server is still starting. */
 } warnings[] = {
     {lacks_token, "midge.order_by names a token that no subject of the consumer has", false},
     {has_miscased_key, "a metadata key is ignored, because \"midge.\" must be in lower case", false},
@@ -81,7 +81,8 @@ void warn_of_settings(const struct consumer *c, bool starting)
 {
     struct consumer_settings settings;
     struct js_failure why;
-    if (!consumer_settings_read(&c->config, &settings, &why)) /* another server stored them unchecked */
+    /* Another server has stored the settings without validating them. */
+    if (!consumer_settings_read(&c->config, &settings, &why))
         consumer_log(c, 2, "ignores a setting: %s", why.text);
     if (c->settings.dead_letter.len > 0 && expire_after(c) == 0 && c->stream->config->max_age > 0)
         consumer_log(
@@ -122,7 +123,8 @@ static bool may_lose_jobs(const struct consumer *c)
             (s->discard == STORE_DISCARD_OLD && (s->max_msgs > 0 || s->max_bytes > 0)));
 }
 
-/* A bucket replaces a key's old values by design. The subject of a bulk removal is unknown. */
+/* Returns true if the removal is a key-value bucket replacing a key's old value, which is by design. For a
+ * bulk removal the subject is unknown, so this is assumed unless the bucket has a max_age. */
 static bool is_replaced_value(const struct consumer *c)
 {
     const struct stream_config *s = c->stream->config;

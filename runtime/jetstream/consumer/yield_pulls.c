@@ -37,7 +37,8 @@ void consumer_yield_pulls(struct consumer *c, bool (*keep)(void *ctx, slice repl
         write_rest(&body, r, now);
         if (!codec_out_ok(&body) || !keep(ctx, r->reply, codec_out_slice(&body)))
             answer(c, r->reply, CONSUMER_LEADER_LOST_STATUS);
-        else if (r->heartbeat > 0) /* The next engine begins a whole interval. */
+        /* A heartbeat is sent now, because the next engine starts a full interval. */
+        else if (r->heartbeat > 0)
             send_heartbeat(c, r->reply);
         free(body.ptr);
         waiting_end(c, r);

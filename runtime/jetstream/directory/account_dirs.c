@@ -8,7 +8,7 @@
 #include <stdio.h>
 
 #define FILE_MAX  ((size_t)16 << 20)
-#define DEPTH_MAX 8           /* components of a plain name */
+#define DEPTH_MAX 8           /* The most path components of a plain name. */
 #define ROOT_NAME "jetstream" /* the last component of the root */
 
 static const char *const parts[] = {"streams", "_js_", "set-aside", "__snapshots__"};
@@ -124,7 +124,8 @@ static enum store_rc read_record(const struct store_root *r, char path[DISK_PATH
     return rc == STORE_NOT_FOUND ? STORE_OK : rc;
 }
 
-/* A name that overlaps this one has left the configuration, which cannot have both. */
+/* A recorded name whose directory overlaps this account's is dropped. That account must have left the
+ * configuration, which cannot contain both. */
 enum store_rc account_dirs_record(const struct store_root *r, slice account)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
@@ -146,7 +147,8 @@ enum store_rc account_dirs_record(const struct store_root *r, slice account)
         if (rc == STORE_OK)
             rc = files_replace(r->disk, path, buf_view(&after));
     }
-    /* The creation of a stream makes only a few parents. */
+    /* A nested directory is created here, because creating a stream makes only a few levels of parent
+     * directories. */
     if (rc == STORE_OK && memchr(account.ptr, '/', account.len) != NULL && !account_dir_is_outside(account))
         rc = root_path(r, dir, "%.*s", ROOT_TEXT(account)) ? files_make_dirs(r->disk, dir, false)
                                                            : STORE_INVALID;
@@ -231,7 +233,7 @@ enum store_rc account_dir_remove(const struct store_root *r, slice account)
         rc = files_path(path, dir, parts[i]) ? files_remove_tree(r->disk, path) : STORE_INVALID;
     if (rc != STORE_OK)
         return rc;
-    /* A nested directory stays: the walk and the Go server's health check ignore it. */
+    /* A nested account's directory is not removed. The walk and the Go server's health check ignore it. */
     bool is_gone = root_is_name(account) && disk_rmdir(r->disk, dir) == 0;
     return files_rc(disk_sync_dir(r->disk, is_gone ? r->dir : dir));
 }

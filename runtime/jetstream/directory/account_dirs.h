@@ -11,7 +11,7 @@
 
 #include "jetstream/directory/root.h"
 
-/* The names, each with a NUL after it. */
+/* The file of the account names that a walk cannot find. Each name ends with a NUL. */
 #define ACCOUNT_DIRS_FILE ROOT_STAGING "/" ROOT_OWN_PREFIX "accounts"
 
 /* Returns whether an account of that name can have files. It cannot if they would lie among the root's own.

@@ -158,7 +158,8 @@ enum store_rc adopt_list_scan(const struct store_root *r, bool replicas, struct 
 
 /* ---- the file ---- */
 
-/* An account can have the list's name. The list then lies in its directory, which is written to `dir`. */
+/* Writes the path of the list file into `path`, and its directory into `dir`. If an account is named like the
+ * file, the list lies inside that account's directory. Returns false if a path is too long. */
 static bool locate(struct disk *d, const char *root, char dir[DISK_PATH_MAX], char path[DISK_PATH_MAX])
 {
     struct disk_stat st;

@@ -14,13 +14,14 @@
 
 /* The entries of one stream. The slices point into the list. */
 struct adopt_group {
-    slice entries; /* all their bytes */
+    slice entries; /* The bytes of all these entries. */
     slice account, stream;
     bool has_stream; /* the stream itself is listed */
     struct names consumers;
 };
 
-/* Writes the entry of a stream or consumer. One that has a directory is shorter than its path. */
+/* adopt_entry_text writes the entry of a stream or consumer into `out`, and returns it. An entry is shorter
+ * than the path of its directory, so this size suffices. */
 enum { ADOPT_ENTRY_MAX = DISK_PATH_MAX };
 slice adopt_entry_text(const struct asset_name *, char out[ADOPT_ENTRY_MAX]);
 /* Appends an entry. `consumer` is empty for a stream. */
@@ -28,7 +29,8 @@ void adopt_list_add(struct byte_buf *list, slice account, slice stream, slice co
 /* Appends an entry for each consumer of a stream, after one for the stream itself. */
 enum store_rc adopt_list_add_stream(const struct store_root *, const struct asset_name *,
                                     struct byte_buf *list);
-/* Does that for all streams, but for those with several replicas only with `replicas`. */
+/* Appends the entries of all streams in the store and of their consumers. Streams with several replicas are
+ * included only if `replicas` is set. */
 enum store_rc adopt_list_scan(const struct store_root *, bool replicas, struct byte_buf *list);
 /* Takes the first stream's entries off `*rest`, which must not be empty. Returns false on allocation failure.
  * The caller frees `consumers.items` in either case. */

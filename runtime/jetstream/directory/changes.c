@@ -24,7 +24,8 @@ static bool check(struct store_change *c, enum store_rc rc)
                   store_rc_text(rc));
 }
 
-/* Reads a stream's number of replicas, or says why it cannot. A directory without meta.inf has 0. */
+/* Reads a stream's number of replicas, which is 0 for a directory without meta.inf. Returns false with a
+ * message in c->err if the metadata cannot be read. */
 static bool read_replicas(struct store_change *c, const struct store_root *r, const struct asset_name *a,
                           int64_t *replicas)
 {
@@ -146,7 +147,7 @@ bool change_system_account(struct store_change *c, slice account)
     return check(c, owner_write(c->root, &o));
 }
 
-/* A pass over the streams. The first one only checks. */
+/* A pass over all streams. A change makes two passes: the first only checks, and the second writes. */
 struct pass {
     struct store_change *change;
     bool writes, ok;
@@ -261,11 +262,11 @@ bool change_account(struct store_change *c, slice from, slice to, slice stream)
     /* The Go server's health check fails on the directory of an account that it does not have. */
     if (root_path(r, path, "%.*s/streams", ROOT_TEXT(from)) && disk_rmdir(r->disk, path) == 0 &&
         root_asset_path(r, &(struct asset_name){.account = from}, path))
-        (void)disk_rmdir(r->disk, path); /* It stays if it has other content. */
+        (void)disk_rmdir(r->disk, path); /* The directory stays if it has other content. */
     return true;
 }
 
-/* ---- what is set aside ---- */
+/* ---- restoring an item that was set aside ---- */
 
 static bool can_restore(struct store_change *c, const struct asset_name *a, const char *place)
 {
@@ -294,12 +295,14 @@ bool change_restore(struct store_change *c, const struct set_aside_item *item)
     if (!set_aside_root(c->root, item, dir, &inner) || !root_asset_path(&inner, &name, from) ||
         !root_asset_path(c->root, &name, to))
         return refuse(c, "the item's note is damaged");
-    if (root_lacks(c->root, from)) /* An earlier run has moved it, or it was never moved here. */
+    /* An earlier run has restored the item, or its content was never moved into the set-aside directory. */
+    if (root_lacks(c->root, from))
         return root_has(c->root, to) ? check(c, set_aside_discard(c->root, item))
                                      : refuse(c, "the item has no content any more");
     if (!can_restore(c, &name, to) || (name.consumer.len == 0 && !read_replicas(c, &inner, &name, &replicas)))
         return false;
-    /* The meta group's log may hold a delete of the stream with its old creation time. */
+    /* On a cluster member the stream gets a new creation time, because the meta group's log may hold a delete
+     * that names the old one. */
     return (replicas == 0 ||
             check(c, root_make_only_copy(&inner, &name, c->found.owner.member ? c->now : STORE_TIME_NONE))) &&
            check(c, reseal_item(c->root, item)) &&

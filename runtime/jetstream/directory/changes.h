@@ -12,7 +12,7 @@ struct store_change {
     const struct store_root *root;
     struct owner_survey found; /* from owner_survey */
     int64_t now;
-    size_t streams; /* result: how many were changed */
+    size_t streams; /* The result: the number of streams that were changed. */
     char err[OWNER_ERROR_MAX];
 };
 
@@ -20,19 +20,19 @@ struct store_change {
 struct store_names {
     const char *server, *old_server, *cluster, *domain;
 };
-/* Gives a member other names. After a new server name, the next start takes over the streams that the old one
- * had alone (clustered_adopt.c). */
+/* Changes the server, cluster or domain name of a cluster member's store. After a new server name, the next
+ * start takes over the streams whose only replica was on this server (clustered_adopt.c). */
 bool change_names(struct store_change *, const struct store_names *);
 /* Moves a member's Raft groups to another system account. */
 bool change_system_account(struct store_change *, slice account);
-/* Makes the store a single server's. Its replicas become only copies, and its Raft groups are set aside.
- * Call apply_logs (assignments/apply_logs.h) first. */
+/* Converts the store to that of a single server. Its replicas become unreplicated streams, and its Raft
+ * groups are set aside. Call apply_logs (assignments/apply_logs.h) first. */
 bool change_to_single(struct store_change *);
 /* Moves the streams of an account, or one of them, to another account. A member offers them to its cluster at
- * the next start. A replica is only moved if `stream` names it, because it becomes the only copy. */
+ * the next start. A replica is only moved if `stream` names it, because it becomes an unreplicated stream. */
 bool change_account(struct store_change *, slice from, slice to, slice stream);
-/* Puts an item back in its place, which must be free. A member offers it to its cluster at the next start: a
- * stream with one replica and a new creation time. */
+/* Moves an item that was set aside back to its place, which must be free. A cluster member offers it to its
+ * cluster at the next start, as a stream with one replica and a new creation time. */
 bool change_restore(struct store_change *, const struct set_aside_item *);
 
 #endif

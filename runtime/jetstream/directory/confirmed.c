@@ -1,6 +1,7 @@
 #include "jetstream/directory/confirmed.h"
 
-/* An account's name may have spaces. */
+/* Returns true if `words` contains `key` followed by `value` as one word. The list is not split at spaces,
+ * because an account's name may contain them. */
 static bool has_word(slice words, const char *key, slice value)
 {
     for (size_t at = 0; at < words.len; at++) {

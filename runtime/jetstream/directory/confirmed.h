@@ -9,7 +9,9 @@
 
 struct confirmed {
     bool server, cluster, system_account;
-    bool single; /* The volume then needs a new ID, which ends the word's effect. */
+    /* The store is to become a single server's. The volume then needs a new ID, which invalidates the code in
+     * the confirming word. */
+    bool single;
 };
 
 /* Returns the changes that `words` confirm for a start of `server`. */
@@ -18,7 +20,8 @@ struct confirmed confirmed_changes(const struct store_root *, const struct owner
 /* Like owner_admits, but accepts the confirmed differences. */
 bool confirmed_admits(struct confirmed, const struct store_root *, const struct owner_survey *,
                       const struct store_owner *server, char err[OWNER_ERROR_MAX]);
-/* Makes the changes, and renews `found`. The names of `server` must end with a NUL. */
+/* Makes the confirmed changes, and then surveys the store again into the `found` field. The names of `server`
+ * must end with a NUL. */
 bool confirmed_apply(struct confirmed, struct store_change *, const struct store_owner *server);
 /* Returns whether `words` let the streams that are on another volume begin again, empty, on this one. */
 bool confirmed_empty_volume(slice words, const char *volume);

@@ -21,16 +21,19 @@ void known_streams_add(const struct store_root *, slice account, slice stream, s
 /* Removes the entry of a stream, or all those of an account if `stream` is empty, and fsyncs that. The log
  * may be NULL. */
 enum store_rc known_streams_remove(const struct store_root *, slice account, slice stream, struct log *);
-/* [owner of the port] Removes a stream's entry. That is durable with the port's next job. */
+/* Removes a stream's entry with the port's next job, which makes the removal durable. Call it on the thread
+ * that owns the port. */
 void known_streams_remove_later(const struct store_root *, struct storage_port *, slice account, slice stream,
                                 struct log *);
-/* Removes all entries, and fsyncs that. A cluster's member has the assignments instead. */
+/* Removes all entries, and fsyncs the removal. A cluster member needs no entries, because the meta group's
+ * assignments list its streams. */
 void known_streams_clear(const struct store_root *, struct log *);
 
 /* Appends the streams that have an entry and no directory, and changes no file. Call it before the journal is
  * replayed, which can create a directory again without its messages. */
 void known_streams_find_missing(const struct store_root *, struct byte_buf *missing, struct log *);
-/* After the replay, warns of those that the journal has not deleted, and removes their entries. */
+/* After the journal's replay, warns of each stream in `missing` that the journal has not deleted. If the
+ * stream's directory is still absent, it removes the entry. */
 void known_streams_report(const struct store_root *, slice missing, struct log *);
 
 #endif

@@ -63,7 +63,8 @@ enum store_rc owner_write(const struct store_root *r, const struct store_owner *
 
 /* ---- the cluster ---- */
 
-/* The file is one line: the ID, a space, and the ID's hash. Damage must not make the store a foreign one. */
+/* The cluster ID's file has one line: the ID, a space, and the ID's hash. The hash keeps a damaged ID from
+ * being taken for that of another cluster. */
 #define ID_FILE "cluster.id"
 enum { ID_LEN = OWNER_CLUSTER_ID_MAX - 1, ID_LINE = OWNER_ID_LINE };
 
@@ -147,7 +148,7 @@ struct search {
     const struct store_root *root;
     struct owner_survey *survey;
     struct adopt_index listed;
-    char account[JS_NAME_MAX + 1]; /* one that has a meta group */
+    char account[JS_NAME_MAX + 1]; /* An account that has a meta group, or empty. */
 };
 
 static bool note_meta_group(void *ctx, slice account, slice group)
@@ -177,7 +178,8 @@ static bool note_stream(void *ctx, slice account, slice stream)
     return true;
 }
 
-/* Without a record, the owner is concluded from what is absent. */
+/* Calls `fn` for each directory, like root_each. Without an owner record an unreadable account is an error,
+ * because the owner is then inferred from what is absent. */
 static enum store_rc search_each(struct search *s, const char *child, root_each_fn fn)
 {
     return (s->survey->recorded ? root_each : root_each_or_fail)(s->root, child, fn, s);
@@ -231,7 +233,8 @@ bool owner_survey(const struct store_root *r, slice system_account, struct owner
         return cannot_read(r->dir, rc, err);
     struct store_owner found = v->owner, copy;
     if (!found.member && (v->replica[0] != '\0' || (!v->recorded && v->has_meta_group))) {
-        found = (struct store_owner){.member = true}; /* An earlier release ignores a record. */
+        /* A record of a single server can be outdated, because earlier releases do not update it. */
+        found = (struct store_owner){.member = true};
         v->recorded = false;
     }
     if (found.member && v->has_meta_group)
@@ -286,7 +289,8 @@ bool owner_is_member(const struct store_root *r, slice system_account, slice ser
 struct key_check {
     const struct store_root *root;
     bool locked, opens;
-    bool may_be_torn; /* a stream's key */
+    /* A stream's key file may be partly written, because the journal has not been replayed yet. */
+    bool may_be_torn;
 };
 
 static bool try_stream_key(void *ctx, slice account, slice stream)
@@ -336,15 +340,17 @@ static void try_log_keys(struct key_check *k, slice system_account)
     files_free_list(&list);
 }
 
-/* A member that went on with a wrong key would add blocks to its logs that the right key does not open. The
- * meta group's log may have no block just now, so the streams are tried too. */
+/* Returns false with a message if the store is encrypted and no configured key opens it. A member that
+ * started with a wrong key would add blocks to its Raft logs that the right key does not open. The meta
+ * group's log may have no block, so the streams are tried too. */
 static bool check_key(const struct store_root *r, const struct owner_survey *v, char err[OWNER_ERROR_MAX])
 {
     struct key_check k = {.root = r, .may_be_torn = v->before_replay};
     if (v->owner.member && v->has_meta_group)
         try_log_keys(&k, v->owner.system_account);
     if (!k.opens && !k.locked)
-        (void)root_each(r, "streams", try_stream_key, &k); /* The survey has listed the same directories. */
+        /* The error is ignored, because the survey has already listed the same directories. */
+        (void)root_each(r, "streams", try_stream_key, &k);
     if (k.opens || !k.locked)
         return true;
     snprintf(err, OWNER_ERROR_MAX, "%s",
@@ -539,12 +545,12 @@ enum store_rc owner_move_groups(const struct store_root *r, slice from, slice to
     if (rc == STORE_OK)
         rc = root_move(r, old_dir, new_dir);
     if (rc == STORE_OK && root_asset_path(r, &(struct asset_name){.account = from}, old_dir))
-        (void)disk_rmdir(r->disk, old_dir); /* It stays if it has other content. */
+        (void)disk_rmdir(r->disk, old_dir); /* The directory stays if it has other content. */
     return rc;
 }
 
-/* Lists everything for adoption. Release 315967e marked an unfinished adoption with an empty file, which is
- * replaced by a list too. */
+/* If the server joins a cluster, lists all its streams and consumers for adoption. An empty list file, with
+ * which older builds marked an unfinished adoption, is replaced by a list too. */
 static enum store_rc list_for_adoption(const struct store_root *r, bool joins)
 {
     struct byte_buf list = {0};
@@ -574,7 +580,8 @@ enum store_rc owner_claim(const struct store_root *r, const struct owner_survey 
     enum store_rc rc = STORE_OK;
     if (!server->member && v->bound > 0)
         return STORE_OK; /* The store may yet return to its cluster, so it gets no record. */
-    /* A start as root would otherwise leave a record that the service cannot read. */
+    /* A single server without a name keeps the recorded ID, so that the record is not rewritten at each
+     * start. A start as root would otherwise leave a record that the service's user cannot read. */
     if (!server->member && !v->owner.member && is_server_id(server->server) && is_server_id(v->owner.server))
         next.server = v->owner.server;
     if (server->member && slice_eq(v->owner.server, server->server))
@@ -586,6 +593,7 @@ enum store_rc owner_claim(const struct store_root *r, const struct owner_survey 
     if (rc != STORE_OK || (v->recorded && js_document_equal(&table, &v->owner, &next)))
         return rc;
     rc = owner_write(r, &next);
-    /* The server must start, so that streams can be deleted. A record of the other role must not stay. */
+    /* On a full disk the server must still start, so that streams can be deleted. That is not allowed if the
+     * old record names the other role (cluster member or single server). */
     return files_full(rc) && (!v->recorded || v->owner.member == next.member) ? STORE_OK : rc;
 }

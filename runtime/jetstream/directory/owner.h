@@ -28,7 +28,8 @@
 
 enum { OWNER_ERROR_MAX = 1536, OWNER_CLUSTER_ID_MAX = 9, OWNER_ID_LINE = 18 };
 
-/* A document (document.h) if it was read; otherwise the caller owns the strings. */
+/* The owner of a store. If the struct was read from the record, it is a document (document.h) and owns its
+ * strings. Otherwise the caller owns them. */
 struct store_owner {
     void *memory;
     bool member;
@@ -45,7 +46,7 @@ struct owner_survey {
     bool before_replay; /* the journal may still repair the key of a stream that was just created */
     struct store_owner owner;
     bool recorded;       /* `owner` comes from the record */
-    bool has_meta_group; /* under `owner.system_account` */
+    bool has_meta_group; /* The store has a meta group in the directory of `owner.system_account`. */
     size_t bound;        /* the number of bound streams */
     /* "ACCOUNT > STREAM" of a stream with several replicas. It is only searched without a member's record. */
     char replica[2 * JS_NAME_MAX + 4];
@@ -59,7 +60,7 @@ bool owner_survey(const struct store_root *, slice system_account, struct owner_
 void owner_survey_free(struct owner_survey *);
 /* Returns whether the meta group's members are known, and the server is none of them. */
 bool owner_is_stranger(const struct store_root *, slice system_account, slice server);
-/* Returns whether they are known, and the server is one of them. */
+/* Returns whether the meta group's members are known, and the server is one of them. */
 bool owner_is_member(const struct store_root *, slice system_account, slice server);
 
 /* Returns whether `server` may start on the store, and changes no file. It also refuses a member whose key
@@ -90,14 +91,16 @@ enum store_rc owner_read_id(const struct store_root *, const char *path, char id
  * has it for as long as it has that log. On failure `id` is empty. */
 enum store_rc owner_read_cluster_id(const struct store_root *, slice system_account,
                                     char id[OWNER_CLUSTER_ID_MAX]);
-/* [owner of the port] Writes the cluster ID with the next group commit, and does not wait for that. */
+/* Writes the cluster ID with the next group commit, and does not wait for it. Call it on the thread that owns
+ * the port. */
 enum store_rc owner_write_cluster_id(const struct store_root *, struct storage_port *, slice system_account,
                                      const char id[OWNER_CLUSTER_ID_MAX]);
 
 /* Notes the name that a member of the cluster had before its rename, or forgets it if the name is empty. The
  * file is not fsynced: it only serves to refuse a second rename while that name counts toward quorums. */
 enum store_rc owner_note_old_name(const struct store_root *, slice name);
-/* Returns that name in `text`, or an empty slice if none can be read. */
+/* Reads the name that owner_note_old_name has recorded into `text` and returns it, or an empty slice if none
+ * can be read. */
 slice owner_old_name(const struct store_root *, char text[JS_NAME_MAX + 1]);
 
 /* Appends a space and the text as one word of a shell command. */

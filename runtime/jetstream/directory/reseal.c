@@ -7,7 +7,7 @@
 
 struct resealing {
     const struct store_root *root;
-    slice from, to; /* accounts */
+    slice from, to; /* The accounts for which the keys were sealed, and are to be sealed. */
 };
 
 /* The account's name is part of the key that seals a key file. The nonce stays, because a block's cipher uses
@@ -97,7 +97,8 @@ enum store_rc reseal_item(const struct store_root *r, const struct set_aside_ite
             ? reseal_stream(&inner, &(struct asset_name){.account = item->account, .stream = item->stream},
                             item->account)
             : STORE_INVALID;
-    return rc == STORE_NOT_FOUND ? STORE_OK : rc; /* Its content was discarded or restored. */
+    /* NOT_FOUND means that the item's content was discarded or restored. */
+    return rc == STORE_NOT_FOUND ? STORE_OK : rc;
 }
 
 void reseal_item_or_log(const struct store_root *r, const struct set_aside_item *item, struct log *log)

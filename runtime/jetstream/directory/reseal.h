@@ -11,7 +11,8 @@
 
 /* Seals the keys of the stream, its blocks, its notes and its consumers for `account`. */
 enum store_rc reseal_stream(const struct store_root *, const struct asset_name *stream, slice account);
-/* Makes an item independent of the root's `prev_key`. Nothing else does that, because no server opens it. */
+/* Seals the keys of a set-aside item with the current key, so that it no longer needs `prev_key`. No server
+ * opens such an item, so nothing else converts it. */
 enum store_rc reseal_item(const struct store_root *, const struct set_aside_item *);
 void reseal_item_or_log(const struct store_root *, const struct set_aside_item *, struct log *);
 

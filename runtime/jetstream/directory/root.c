@@ -92,7 +92,8 @@ static const char *split(const char *path, char parent[DISK_PATH_MAX])
     return slash + 1;
 }
 
-/* A file system's own directory belongs to root. */
+/* Returns true if this failure to list an account's directory may hide streams. lost+found is exempt, because
+ * it belongs to root. */
 static bool hides_names(const char *account, enum store_rc rc)
 {
     return files_trouble(rc) && rc != files_rc(-ENOTDIR) && strcmp(account, "lost+found") != 0;
@@ -217,7 +218,8 @@ static enum store_rc edit_consumer(slice json, struct codec_out *out)
     slice name;
     bool known = consumer_meta_read(json, true, &created, &name, &c, &why);
     if (!known && !consumer_meta_read(json, false, &created, &name, &c, &why))
-        return STORE_OK; /* No server runs it. */
+        /* A consumer with unreadable metadata is left as it is, because no server runs it. */
+        return STORE_OK;
     bool changes = c.num_replicas > 1;
     c.num_replicas = 0;
     if (changes && known)
@@ -306,7 +308,8 @@ enum store_rc root_open_stream(const struct store_root *r, const struct asset_na
                                        .is_copy = c.has_mirror || c.sources.count > 0,
                                        .allow_schedules = c.allow_msg_schedules,
                                        .now = INT64_MIN};
-        if (d.file.encrypted) { /* with the cipher that it has, so that it is not converted */
+        /* The store is opened with its current cipher, so that it is not converted. */
+        if (d.file.encrypted) {
             o.keys = keys_of(r, a);
             o.keys.cipher = d.file.key.cipher;
         }
@@ -424,7 +427,8 @@ enum store_rc root_delete(const struct store_root *r, const char *path)
     enum store_rc rc = root_settle_edits(r, path);
     if (rc != STORE_OK || root_lacks(r, path))
         return rc != STORE_OK ? rc : STORE_NOT_FOUND;
-    snprintf(name, sizeof name, ".%s", split(path, parent)); /* The longest name loses its last byte. */
+    /* A name of the maximum length loses its last byte to the dot. */
+    snprintf(name, sizeof name, ".%s", split(path, parent));
     if (!files_path(hidden, parent, name))
         return STORE_INVALID;
     rc = files_remove_tree(r->disk, hidden);

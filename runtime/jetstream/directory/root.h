@@ -1,8 +1,10 @@
-/* root.h: the directory STORE_DIR/jetstream, and the streams and consumers in it that nobody has open.
+/* root.h: the directory STORE_DIR/jetstream, and the streams and consumers in it that are not open.
  *
  * The server, `midge store` and the simulator share the modules of this directory. They know no loops. Every
  * call waits for the disk and may be made on any thread. The caller holds the directory's lock, and makes
- * sure that no other thread uses the stream that it names. */
+ * sure that no other thread uses the stream that it names.
+ *
+ * Tests: test_store_owner, test_volumes, test_copied_stores, test_cluster_adoption, test_operator_sim */
 #ifndef JETSTREAM_DIRECTORY_ROOT_H
 #define JETSTREAM_DIRECTORY_ROOT_H
 
@@ -19,7 +21,8 @@ struct storage;
  * which it deletes at each start. Files in it whose names begin with ROOT_OWN_PREFIX are midge's records. */
 #define ROOT_STAGING    ".snap-staging"
 #define ROOT_OWN_PREFIX "midge."
-/* storage_options.holds. It lacks that prefix, so a server that would not repeat its edits deletes it. */
+/* The name of the file for storage_options.holds. It lacks ROOT_OWN_PREFIX, so that a server which would not
+ * replay the edits in it deletes it. */
 #define ROOT_HELD_EDITS "held-edits"
 
 /* The caller owns everything that the struct points to. */
@@ -52,29 +55,31 @@ bool root_lacks(const struct store_root *, const char *path);
 
 /* Returns whether the file system takes names that differ in case for the same. ROOT_STAGING must exist. */
 bool root_ignores_case(const struct store_root *);
-/* Deletes all in ROOT_STAGING but midge's records. */
+/* Deletes everything in ROOT_STAGING except midge's records. */
 void root_clean_staging(const struct store_root *);
 
 /* Calls `fn` for each directory ACCOUNT/`child`/NAME until it returns false. `fn` may move or remove that
  * directory. An account that cannot be listed, such as lost+found, is skipped. */
 typedef bool (*root_each_fn)(void *ctx, slice account, slice name);
 enum store_rc root_each(const struct store_root *, const char *child, root_each_fn fn, void *ctx);
-/* Does the same, but fails if an account's directory cannot be read. Use it where absence decides something.
- */
+/* Like root_each, but fails if an account's directory cannot be read. Use it where a decision depends on the
+ * absence of a directory. */
 enum store_rc root_each_or_fail(const struct store_root *, const char *child, root_each_fn fn, void *ctx);
 
 /* Reads a stream's meta.inf. After META_GOOD the caller frees the configuration. A document that cannot be
  * parsed gives META_UNREADABLE. */
 enum meta_fault root_read_stream(const struct store_root *, const struct asset_name *, int64_t *created,
                                  struct stream_config *);
-/* Does the same. With its result, files_trouble tells a failing disk from a missing or damaged file. */
+/* Like root_read_stream, but returns a store_rc, from which files_trouble can tell a failing disk from a
+ * missing or damaged file. */
 enum store_rc root_load_stream(const struct store_root *, const struct asset_name *, int64_t *created,
                                struct stream_config *);
 /* Gives a stream and its consumers one replica in their meta.inf. A `created` other than STORE_TIME_NONE
  * replaces the stream's creation time. It can be repeated after a failure. */
 enum store_rc root_make_only_copy(const struct store_root *, const struct asset_name *, int64_t created);
 
-/* A stream's store without a loop. It must stay in its place while it is open. */
+/* A stream's store that is open without an event loop. The struct must not move in memory while the store is
+ * open. */
 struct root_store {
     struct store_host host;
     struct store *store;
@@ -87,7 +92,8 @@ enum store_rc root_close_stream(struct root_store *);
 /* Opens a store only to read its state. */
 enum store_rc root_stream_state(const struct store_root *, const struct asset_name *, struct store_state *);
 
-/* Must precede a change of files below the path, or a start would repeat the journal's edits over it. */
+/* Completes the journal's pending edits below the path. Call it before changing files there, or the next
+ * start would replay those edits over the change. */
 enum store_rc root_settle_edits(const struct store_root *, const char *path);
 /* The journal of a killed server names files by their paths. These write what it holds for one stream, or
  * for all Raft groups under an account, into the files, which may be moved afterwards. */

@@ -12,7 +12,7 @@
 #define VERSION   1
 #define FILE_MAX  (UINT64_C(1) << 30)
 #define DEPTH_MAX 8
-#define DIRECTORY UINT64_MAX /* in place of a size */
+#define DIRECTORY UINT64_MAX /* The size that a directory's row has. */
 
 enum { HEAD = 1 + sizeof(uint64_t), ROW = 2 * sizeof(uint64_t) }; /* A row has a path's hash, and a size. */
 
@@ -41,11 +41,13 @@ static enum store_rc read_mark(const struct store_root *r, const char *name, boo
     buf_free(&file);
     if (rows != NULL && rows->failed)
         return STORE_NO_MEMORY;
-    /* A run as root leaves marks that the service cannot read. They are only hints, and it replaces them. */
+    /* A run as root leaves marks that the service's user cannot read. That is no error, because the marks are
+     * only hints and the server replaces them. */
     return files_trouble(rc) && files_errno(rc) != -ENOTDIR && files_errno(rc) != -EACCES ? rc : STORE_OK;
 }
 
-/* Returns 0 if it is unknown. The upper half has the device's number, which can change at a boot. */
+/* Returns the lower 32 bits of the inode of ROOT_STAGING, or 0 if it is unknown. The upper bits hold the
+ * device's number, which can change at a boot. */
 static uint32_t staging_inode(const struct store_root *r)
 {
     char path[DISK_PATH_MAX];
@@ -53,7 +55,7 @@ static uint32_t staging_inode(const struct store_root *r)
     return root_path(r, path, ROOT_STAGING) && disk_stat(r->disk, path, &st) == 0 ? (uint32_t)st.inode : 0;
 }
 
-/* Returns 0 if it is unknown. */
+/* Returns the ctime of a file in ROOT_STAGING, or 0 if it is unknown. */
 static int64_t ctime_of(const struct store_root *r, const char *name)
 {
     char path[DISK_PATH_MAX];
@@ -66,7 +68,8 @@ static int64_t ctime_if_original(const struct store_root *r, const char *name)
 {
     bool exists = false;
     uint64_t recorded = 0;
-    (void)read_mark(r, MARKED, &exists, &recorded, NULL); /* After a failure the mark counts as a copy. */
+    /* If the read fails, the mark is assumed to have been copied. */
+    (void)read_mark(r, MARKED, &exists, &recorded, NULL);
     return exists && (int64_t)recorded == ctime_of(r, name) ? (int64_t)recorded : 0;
 }
 
@@ -126,11 +129,11 @@ struct walk {
     const struct store_root *root;
     /* Gets each path below the root, a directory before its content. */
     void (*visit)(struct walk *, const char *path, uint64_t size);
-    struct byte_buf rows;        /* that it collects */
-    slice listed;                /* that it compares with */
-    size_t matches;              /* the listed files that have their size */
-    struct leftovers *leftovers; /* that it collects */
-    size_t last_leftover;        /* the offset of that path */
+    struct byte_buf rows;        /* The rows that add_row collects. */
+    slice listed;                /* The rows of the `stopped` mark, with which compare_row compares. */
+    size_t matches;              /* The number of listed files that were found with their recorded size. */
+    struct leftovers *leftovers; /* The leftovers that compare_row collects. */
+    size_t last_leftover;        /* The offset of the last leftover's path in `leftovers->paths`. */
 };
 
 enum part { PART_IGNORED, PART_ACCOUNT, PART_LISTED };
@@ -162,7 +165,8 @@ static enum store_rc walk_dir(struct walk *w, const char *dir, unsigned depth)
     struct files_list l = {0};
     enum store_rc rc =
         root_path(w->root, full, "%s", dir) ? files_list_dir(w->root->disk, full, &l) : STORE_INVALID;
-    if (rc == STORE_NOT_FOUND || (depth == 1 && files_errno(rc) == -EACCES)) /* a dangling link; lost+found */
+    /* A dangling symbolic link and an unreadable lost+found are no errors. */
+    if (rc == STORE_NOT_FOUND || (depth == 1 && files_errno(rc) == -EACCES))
         rc = STORE_OK;
     for (size_t i = 0; rc == STORE_OK && i < l.count; i++) {
         struct disk_stat st = {.size = DIRECTORY};
@@ -196,8 +200,8 @@ static const uint8_t *find_row(const struct walk *w, const char *path)
     return w->listed.len > 0 ? bsearch(key, w->listed.ptr, w->listed.len / ROW, ROW, by_hash) : NULL;
 }
 
-/* Visits the root and the accounts that lie deeper. The lists of 0.5.0 lack those, so a comparison takes only
- * the ones whose directory has a row. */
+/* Visits the root and the accounts with nested directories. The lists of release 0.5.0 lack nested accounts,
+ * so a comparison visits such an account only if its directory has a row. */
 static enum store_rc walk_store(struct walk *w)
 {
     struct byte_buf accounts = {0};

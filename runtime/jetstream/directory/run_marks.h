@@ -19,11 +19,12 @@
 
 struct run_marks {
     bool is_running, is_stopped; /* The mark exists and is intact. */
-    uint64_t running, stopped;   /* generations */
+    uint64_t running, stopped;   /* The journal generations that the two marks record. */
     bool has_moved; /* `running` was written in a directory with another inode, so it is a copy. */
-    int64_t
-        original_ns; /* the ctime of `running`, or else of `stopped`; 0 unless that is known to be no copy */
-    struct byte_buf files; /* the list of `stopped` */
+    /* The ctime of `running`, or else of `stopped`. It is 0 unless that file is known not to have been
+     * copied. */
+    int64_t original_ns;
+    struct byte_buf files; /* The list of files that the `stopped` mark contains. */
 };
 
 static inline bool run_marks_prove_two_copies(const struct run_marks *m)
@@ -39,7 +40,8 @@ enum store_rc run_marks_read(const struct store_root *, struct run_marks *);
 enum store_rc run_mark_running(const struct store_root *, uint64_t generation);
 /* Removes `running`, and fsyncs that. */
 enum store_rc run_mark_not_running(const struct store_root *);
-/* Lists the files, which costs a stat for each. Nothing may be changing them. */
+/* Writes the `stopped` mark with the list of the store's files, which costs a stat for each. No thread may be
+ * changing the files. */
 enum store_rc run_mark_stopped(const struct store_root *, uint64_t generation);
 
 /* The paths of leftovers below the root, each followed by a NUL. A directory stands for all that it holds. */

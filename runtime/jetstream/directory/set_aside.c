@@ -161,7 +161,8 @@ static enum store_rc move_messages(const struct store_root *r, const char *from_
     return rc;
 }
 
-/* With `held`, only the messages move. */
+/* Creates an item and moves the asset into it. If `held`, the stream's state, is not NULL, only the messages
+ * are moved. */
 static enum store_rc make_item(const struct store_root *r, const struct asset_name *a, const char *reason,
                                const struct store_state *held, int64_t now, char id[SET_ASIDE_ID_MAX])
 {
@@ -196,9 +197,10 @@ static enum store_rc make_item(const struct store_root *r, const struct asset_na
     rc = write_note(r, &item, dir);
     if (rc == STORE_OK)
         rc = (held != NULL ? move_messages : root_move)(r, from, to);
+    /* If this removal fails, the remains are listed as an item without content. */
     if (rc != STORE_OK &&
         (held != NULL ? files_path(to, from, "msgs") && root_has(r, to) : root_has(r, from)))
-        (void)files_remove_tree(r->disk, dir); /* What stays is listed as an item without content. */
+        (void)files_remove_tree(r->disk, dir);
     return rc;
 }
 
@@ -284,7 +286,8 @@ static bool make_room(struct set_aside_list *l)
     return true;
 }
 
-/* An item is known by its directory. The note only describes it. */
+/* Adds one item to the list. The directory's name identifies the item, so it is listed even if its note is
+ * missing or damaged. */
 static bool list_item(void *ctx, slice account, slice id)
 {
     struct listing *l = ctx;
@@ -330,7 +333,7 @@ void set_aside_list_free(struct set_aside_list *list)
     *list = (struct set_aside_list){0};
 }
 
-/* The content is renamed first, so that half of it is never restored. */
+/* The content is renamed before it is deleted, so that a half-deleted item can never be restored. */
 enum store_rc set_aside_discard(const struct store_root *r, const struct set_aside_item *i)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
@@ -346,6 +349,6 @@ enum store_rc set_aside_discard(const struct store_root *r, const struct set_asi
     if (rc != STORE_OK || !root_path(r, dir, "%.*s/" ITEMS, ROOT_TEXT(i->account)))
         return rc;
     rc = files_rc(disk_sync_dir(r->disk, dir));
-    (void)disk_rmdir(r->disk, dir); /* It stays while it has other items. */
+    (void)disk_rmdir(r->disk, dir); /* The directory stays while it has other items. */
     return rc;
 }

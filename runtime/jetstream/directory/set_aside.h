@@ -22,28 +22,30 @@ enum { SET_ASIDE_ID_MAX = 32 };
 /* The reasons of the items that set_aside_files creates. A stream can have the first one, too. */
 #define SET_ASIDE_LEFTOVER "leftover"
 #define SET_ASIDE_JOURNAL  "journal"
-/* The reason of a stream or consumer that the journal deletes, and whose directory is a copy. */
+/* The reason for a stream or consumer that the journal deletes, but whose directory was copied back. */
 #define SET_ASIDE_PUT_BACK "put_back"
 /* Follows the name of a directory that set_aside_in_place has renamed. */
 #define SET_ASIDE_KEPT ".kept-"
 
-/* A document. Without a `stream` the item holds files, or the Raft groups that were under the account. */
+/* The description of an item, as a document (document.h). Without a `stream` the item holds loose files, or
+ * the Raft groups that were under the account. */
 struct set_aside_item {
     void *memory;
     slice id, account, stream, consumer;
     slice reason; /* one word; empty if the note is missing or damaged */
     struct js_time time;
-    int64_t created; /* of a stream, in ns; 0: unknown */
+    int64_t created; /* A stream's creation time in ns, or 0 if it is unknown. */
     uint64_t bytes;
-    bool messages_only; /* It comes from set_aside_messages. */
-    uint64_t last_seq;  /* with `messages_only`; 0: it has no message */
+    bool messages_only; /* The item was created by set_aside_messages. */
+    /* With `messages_only`, the sequence of the last message, or 0 if the item has none. */
+    uint64_t last_seq;
     int64_t last_ts;
 };
 
-/* What a current replica without damage holds. */
+/* The extent of a replica that is current and undamaged. */
 struct whole_copy {
-    uint64_t next_seq; /* 0: there is no such replica */
-    int64_t first_ts;  /* 0: it has no message */
+    uint64_t next_seq; /* The replica's next sequence, or 0 if there is no such replica. */
+    int64_t first_ts;  /* The timestamp of the replica's first message, or 0 if it has none. */
 };
 
 /* Sorted by ID, and so by time. A zeroed list is empty. */
@@ -56,8 +58,9 @@ struct set_aside_list {
  * item's ID. After a failure or a crash the directory is whole, in one of the two places. */
 enum store_rc set_aside(const struct store_root *, const struct asset_name *, const char *reason, int64_t now,
                         char id[SET_ASIDE_ID_MAX]);
-/* The same for a closed stream, but its directory stays with the metadata and the consumers. The blocks move
- * first, so that a crash leaves the stream with all its messages or none. The note records its end. */
+/* Like set_aside, but moves only the messages of a closed stream. Its directory stays, with the metadata and
+ * the consumers. The blocks move first, so that a crash leaves the stream with all its messages or none. The
+ * item's note records the last message. */
 enum store_rc set_aside_messages(const struct store_root *, const struct asset_name *, const char *reason,
                                  const struct store_state *, int64_t now, char id[SET_ASIDE_ID_MAX]);
 /* Gives a directory a name that no asset can have, if the disk has no room for an item. Writes the new path.
@@ -68,8 +71,9 @@ enum store_rc set_aside_in_place(const struct store_root *, const char *path, in
  * and the path of the directory in which the caller puts the files. */
 enum store_rc set_aside_files(const struct store_root *, const char *reason, uint64_t bytes, int64_t now,
                               char id[SET_ASIDE_ID_MAX], char dir[DISK_PATH_MAX]);
-/* Returns true if the copy makes the item unnecessary: it overlaps the item's messages in time, and has
- * reached their end. A stream that began again after them is no replacement, whatever its sequences. */
+/* Returns true if the replica makes the item unnecessary: it overlaps the item's messages in time, and has
+ * reached their last sequence. A stream that began again after those messages is no replacement, whatever its
+ * sequences. */
 bool set_aside_is_replaced(const struct set_aside_item *, struct whole_copy);
 
 /* Lists all items. The caller frees the list in any case. */
@@ -81,8 +85,8 @@ bool set_aside_path(const struct store_root *, const struct set_aside_item *, ch
 /* Fills in a root for the item's own store. `dir` is the storage for its path. */
 bool set_aside_root(const struct store_root *, const struct set_aside_item *, char dir[DISK_PATH_MAX],
                     struct store_root *out);
-/* Has the objects of the item's stream deleted once the item is gone. Only for a stream that a client has
- * deleted. */
+/* Tells the tier service to delete the objects of the item's stream once the item is gone. Call it only for a
+ * stream that a client has deleted. */
 void set_aside_condemn_tier(const struct store_root *, const struct set_aside_item *, struct tier_service *);
 /* Deletes the item. It can be repeated after a failure. It needs neither the lock nor `storage`. */
 enum store_rc set_aside_discard(const struct store_root *, const struct set_aside_item *);

@@ -13,7 +13,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#define LOGGED_MAX    10 /* findings */
+#define LOGGED_MAX    10 /* The most findings that are logged. */
 #define LEFTOVER_TEXT "is left over from a copy of the running server, and is set aside"
 #define PUT_BACK_TEXT "is a copy of a directory that the journal deletes, and a start sets it aside"
 #define UNFINISHED_TEXT                                                                                    \
@@ -64,8 +64,9 @@ static bool is_stream(const struct store_root *r, slice path, struct asset_name 
            root_has(r, meta);
 }
 
-/* A file that cannot reach the item, on a full disk or from another file system, gets a name that no server
- * reads. A directory has no such name, and stays as it would for the Go server. */
+/* Appends ".leftover" to a file that cannot be moved into the item, because the disk is full or the item is
+ * on another file system. No server reads such a name. A directory cannot be hidden that way, and stays in
+ * use as it would for the Go server. */
 static enum store_rc rename_in_place(struct store_run *s, const char *path, enum store_rc why)
 {
     char to[DISK_PATH_MAX];
@@ -129,7 +130,8 @@ static bool has_segment(const struct store_root *r, enum store_rc *rc)
     return has;
 }
 
-/* `running` without a journal proves a copy, so that mark goes before this start removes the journal. */
+/* A `running` mark without a journal is taken as proof of a copied store. So the mark is removed here, before
+ * this start removes the journal. */
 enum store_rc store_run_prepare(struct store_run *s)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
@@ -149,7 +151,7 @@ enum store_rc store_run_prepare(struct store_run *s)
                    : marks.is_running     ? INHERITED_SINCE_JOURNAL
                                           : INHERITED_SINCE_STOP;
     s->origin = STORAGE_IN_PLACE;
-    /* A copy misses the segments that retire while it is made. */
+    /* A copy of a running store misses the journal segments that are retired while it is made. */
     if (rc == STORE_OK && marks.is_running && !is_overlaid)
         s->origin = !has_segment(s->root, &rc) ? STORAGE_COPIED
                     : marks.has_moved          ? STORAGE_IN_DOUBT
@@ -206,8 +208,9 @@ static void warn_of_put_back(const struct store_run *s, const struct asset_name 
     free(command.ptr);
 }
 
-/* The directory is not served, because a copy of the running server can have it from before the delete. A
- * Raft group is left to the replay. If the directory cannot be moved at all, the start ends. */
+/* Sets aside a directory that the journal deletes but that was copied back. It must not be served, because a
+ * copy of the running server can contain it from before the delete. A Raft group's directory is left to the
+ * replay. Returns an error, which ends the start, if the directory cannot be moved at all. */
 static int keep_put_back(void *ctx, slice path)
 {
     struct store_run *s = ctx;

@@ -25,7 +25,7 @@ struct copy_finding {
     const char *text; /* the end of a sentence that begins with the path, or with "The store" */
 };
 
-/* It must stay in its place until storage_open has returned. */
+/* The struct must not move in memory until storage_open has returned. */
 struct store_run {
     /* The caller sets these fields, and zeroes the rest. `root` needs no storage. */
     const struct store_root *root;

@@ -56,8 +56,8 @@ static bool load_document(struct stored_account a, const char *dir, const struct
 {
     struct store_keys keys = a.root->keys;
     keys.info = a.name;
-    const struct storage_hold *hold =
-        storage_hold_of(a.root->storage, dir); /* Its files may be out of date. */
+    /* The files of a directory with a hold may be out of date, so they count as unreadable. */
+    const struct storage_hold *hold = storage_hold_of(a.root->storage, dir);
     *file = (struct meta_file){.fault_rc = hold != NULL ? files_rc(hold->error) : STORE_OK};
     enum meta_fault fault =
         hold != NULL ? META_UNREADABLE : meta_read(a.root->disk, dir, key, check_sum, &keys, context, file);
@@ -65,8 +65,8 @@ static bool load_document(struct stored_account a, const char *dir, const struct
     return fault == META_GOOD;
 }
 
-/* Why something that a newer server has left cannot run here; false: it can. `strict` is what a strict
- * reader has said of its document. */
+/* Returns true, with the reason in `why`, if a stream or consumer that a newer server has stored cannot run
+ * here. `strict` is the result of parsing its document strictly. */
 static bool is_unsupported(const struct js_failure *strict, const struct codec_json_map *metadata,
                            char why[LOAD_REASON])
 {
@@ -83,7 +83,6 @@ static bool is_unsupported(const struct js_failure *strict, const struct codec_j
     return why[0] != 0;
 }
 
-/* `consumer` is empty when it is about the stream. */
 void stored_log_unsupported(struct stored_account a, const char *dir, const char *stream, slice consumer,
                             const char *why)
 {

@@ -17,8 +17,9 @@ struct stored_account {
     struct log *log;
     slice name;
     bool *no_memory; /* NULL, or set if a listing or a document cannot be read for lack of memory */
-    bool *
-        unreadable; /* NULL, or set if stored_read_consumers has missed a consumer for that or a disk error */
+    /* If not NULL, it is set when stored_read_consumers misses a consumer for lack of memory or a disk
+     * error. */
+    bool *unreadable;
 };
 
 /* A list of consumers that were read from disk; NULL is the empty list. It has one owner at a time. */

@@ -9,19 +9,20 @@
 enum { MARK_NAME_MAX = 64 };
 
 struct mark {
-    struct table_item item; /* first; by name */
+    struct table_item item; /* Must be the first member. The table's key is the name. */
     bool is_owed;
     char name[MARK_NAME_MAX];
 };
 
-/* The lock covers no fsync. */
+/* The lock is never held during an fsync. */
 struct stream_marks {
     const struct store_root *root;
     pthread_mutex_t lock;
     struct table all;
-    bool is_incomplete; /* a mark had no memory, and is only on the disk */
-    /* Counts of MARK_AWAY and MARK_PARTIAL: how many were set, how many of the first of those are durable,
-     * and whether one of the others has met a failure. */
+    bool is_incomplete; /* After an allocation failure, some mark may exist only on the disk. */
+    /* These fields track MARK_AWAY and MARK_PARTIAL. `guards` counts the marks that were set, and the first
+     * `durable_guards` of them are durable. `has_failed` says that a write or fsync has failed for one of the
+     * rest. */
     uint64_t guards, durable_guards;
     bool has_failed;
     size_t owed;

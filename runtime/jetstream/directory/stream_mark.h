@@ -16,9 +16,9 @@ enum stream_mark {
     MARK_RECEIVING, /* The backup's messages are not in place yet. */
     MARK_CONSUMERS, /* The backup's consumers are not all assigned yet. */
     MARK_RESTORED,  /* Both are done. */
-    MARK_AWAY,      /* This server has had its copy on another volume or snapshot. */
-    MARK_PARTIAL,   /* This disk is from a time when it was still fetching its copy. */
-    MARK_HELD,      /* This volume has had the stream's only copy. */
+    MARK_AWAY,      /* This server's replica of the stream was on another volume or snapshot. */
+    MARK_PARTIAL,   /* This disk dates from a time when the server was still fetching its replica. */
+    MARK_HELD,      /* This volume has held the stream's only replica. */
     STREAM_MARKS
 };
 
@@ -34,15 +34,15 @@ void stream_marks_free(struct stream_marks *);
 /* Sets or removes a mark, without an fsync. The mark exists after any failure. */
 enum store_rc stream_mark_set(struct stream_marks *, enum stream_mark, slice stream, int64_t created,
                               bool on);
-/* Sets *marks to the MARK_BIT of each mark of the stream. Returns false, with no bit set, if a mark had no
- * memory and the disk cannot tell whether it is one of these. */
+/* Sets *marks to the MARK_BIT of each mark of the stream. Returns false, with no bit set, if an allocation
+ * failure has kept some mark out of memory and the disk cannot be checked for this stream's marks. */
 bool stream_marks_read(struct stream_marks *, slice stream, int64_t created, unsigned *marks);
 /* Makes the changes of all marks that were written durable. */
 enum store_rc stream_marks_sync(struct stream_marks *);
 /* Writes the owed marks, and makes all durable. */
 enum store_rc stream_marks_save(struct stream_marks *);
 /* Returns whether a MARK_AWAY or MARK_PARTIAL is owed, or its fsync has failed. A restart could then serve an
- * incomplete copy. */
+ * incomplete replica. */
 bool stream_marks_at_risk(struct stream_marks *);
 
 #endif

@@ -24,7 +24,7 @@ enum store_rc volume_open(struct volume *v, const struct store_root *r, bool ren
     enum store_rc rc = renew ? STORE_NOT_FOUND : owner_read_id(r, path, v->id);
     if (rc == STORE_NOT_FOUND || rc == STORE_CORRUPT)
         rc = create_id(v, r, path);
-    if (files_full(rc)) { /* The server must start, so that streams can be deleted. */
+    if (files_full(rc)) { /* On a full disk the server must still start, so that streams can be deleted. */
         v->id[0] = '\0';
         return STORE_OK;
     }

@@ -19,7 +19,7 @@
 /* Zeroed memory is a closed volume. */
 struct volume {
     char id[OWNER_CLUSTER_ID_MAX]; /* empty: the disk was too full to record one */
-    struct disk_file *file;        /* keeps the file's inode number from being reused */
+    struct disk_file *file;        /* The ID's file stays open, so that its inode number cannot be reused. */
     struct disk *disk;
 };
 

@@ -22,12 +22,15 @@
 /* The unacknowledged bytes for one replica follow its acks (base/ack_window.h), up to these bounds. */
 #define CATCHUP_WINDOW      (INT64_C(64) << 20)
 #define CATCHUP_WINDOW_MSGS 262144u
-#define CATCHUP_STEP_BYTES  (INT64_C(256) << 10) /* a turn of a feed ends with the message that reaches it */
+#define CATCHUP_STEP_BYTES                                                          \
+    (INT64_C(256) << 10) /* A turn of a feed ends once it has sent this many bytes. \
+                          */
 
-/* The first byte of a message that carries the feeder's state (store_encode_state). The feeder is ahead of
- * the snapshot, so it sends gaps for messages that later entries removed. Without them a limit would spare
- * older messages here that it evicted there; the state removes those, too. It precedes the last message.
- * In place of the count of failed entries, the state has the last log index that has changed the feeder. */
+/* The first byte of a message that carries the sending leader's store state (store_encode_state). That leader
+ * is ahead of the snapshot, so it sends gaps for messages that later log entries have removed. Without those
+ * messages, a limit on the replica would spare older messages that it evicted on the leader. The state
+ * removes them too. It is sent before the last message. Its count of failed entries holds instead the last
+ * log index that has changed the leader's store. */
 #define CATCHUP_DELETES 0xd1
 
 /* The transport to the other servers, in the system account. All functions are required. */

@@ -8,9 +8,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define QUIET     (10 * NS_PER_SECOND) /* without an answer: it is gone */
+#define QUIET     (10 * NS_PER_SECOND) /* A replica that sends no ack for this long counts as gone. */
 #define TICK      (NS_PER_SECOND / 2)
-#define STEP_SIZE 512 /* messages of one turn */
+#define STEP_SIZE 512 /* The most messages that one turn sends. */
 
 struct catchup_feed {
     const struct catchup_link *link;
@@ -19,18 +19,22 @@ struct catchup_feed {
     struct byte_buf body;
     uint64_t next;
     uint64_t last;
-    uint64_t index; /* of catchup_feed_turn */
+    uint64_t index; /* The log index that the last catchup_feed_turn was given. */
     bool ranges;
-    bool deletes;            /* the replica wants them */
-    bool opens_with_deletes; /* It may have removed messages, whose space the new ones need. */
-    bool sent_deletes;       /* and the last sequence had a message then, or not: */
+    bool deletes; /* The replica understands CATCHUP_DELETES. */
+    /* CATCHUP_DELETES is sent first too, because the replica may still hold removed messages whose space the
+     * new ones need. */
+    bool opens_with_deletes;
+    /* The final CATCHUP_DELETES was sent. `sent_with_last` says whether the last sequence had a message at
+     * that time. */
+    bool sent_deletes;
     bool sent_with_last;
     bool failed;
-    int64_t bytes; /* on their way */
+    int64_t bytes; /* The bytes that are sent and not yet acknowledged. */
     uint64_t msgs;
     struct ack_window window;
-    int64_t turned;                 /* the last turn */
-    int64_t heard;                  /* its last answer */
+    int64_t turned;                 /* The time of the last turn. */
+    int64_t heard;                  /* The time of the replica's last ack. */
     char acks[CATCHUP_SUBJECT_MAX]; /* $JSC.ACK.<8>.* */
     char peer[CATCHUP_NAME + 1];
     size_t inbox_len;
@@ -113,7 +117,8 @@ static bool send(struct catchup_feed *f, bool counted)
     return true;
 }
 
-/* Sequences without messages before `end`: all at once, or the first of them. false: not now. */
+/* Sends the gap from f->next up to `end`: as one range if the replica understands ranges, and otherwise only
+ * its first sequence. Returns false if the window is full. */
 static bool send_gap(struct catchup_feed *f, uint64_t end)
 {
     bool all = f->ranges && end - f->next > 1;
@@ -154,7 +159,8 @@ static bool send_last_deletes(struct catchup_feed *f, bool has_last)
     return true;
 }
 
-/* The next message, or what is missing before it. false: not now. */
+/* Sends the next message, or the gap or CATCHUP_DELETES that precedes it. Returns false if nothing can be
+ * sent now. */
 static bool send_next(struct catchup_feed *f)
 {
     struct store_msg m;
@@ -196,7 +202,7 @@ bool catchup_feed_turn(struct catchup_feed *f, uint64_t index, int64_t now, bool
     if (f->next <= f->last)
         return true;
     f->body.len = 0;
-    send(f, false); /* the end */
+    send(f, false); /* An empty message marks the end of the catch-up. */
     return false;
 }
 
@@ -214,6 +220,6 @@ bool catchup_feed_on_ack(struct catchup_feed *f, slice subject, slice body, int6
     f->msgs -= f->msgs > 0;
     ack_window_add(&f->window, size, now);
     f->heard = now;
-    f->failed |= body.len > 0; /* it has told its own log why */
+    f->failed |= body.len > 0; /* An ack with a body reports an error, which the replica has logged. */
     return true;
 }

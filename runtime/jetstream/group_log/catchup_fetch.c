@@ -9,12 +9,14 @@
 #include <stdio.h>
 #include <string.h>
 
-#define FIRST_WAIT (5 * NS_PER_SECOND)  /* for a first answer */
-#define NEXT_WAIT  (10 * NS_PER_SECOND) /* for the next message */
+#define FIRST_WAIT (5 * NS_PER_SECOND)  /* The timeout for the first reply to a request. */
+#define NEXT_WAIT  (10 * NS_PER_SECOND) /* The timeout between two messages. */
 #define AGAIN      (2 * NS_PER_SECOND)
-#define TRIES      3 /* then it takes a longer rest */
+#define TRIES      3 /* After each series of this many failures, the fetch pauses for REST. */
 #define REST       (10 * NS_PER_SECOND)
-#define SOON       (NS_PER_SECOND / 4) /* a new leader subscribes after it has applied its first entry */
+/* The delay after a restart of the fetch. A new leader subscribes only after it has applied its first
+ * entry. */
+#define SOON (NS_PER_SECOND / 4)
 
 static void say(const struct catchup_fetch *f, int level, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
@@ -95,7 +97,8 @@ void catchup_fetch_turn(struct catchup_fetch *f, slice sync, int64_t now)
 {
     if (f->stream == NULL || f->at > now)
         return;
-    /* After a timeout the inbox stays: the next sequence is good whichever request it replies to. */
+    /* After a timeout the inbox stays subscribed, because the next sequence is usable whichever request it
+     * replies to. */
     if (f->asked)
         note_failure(f, "no answer");
     send_request(f, sync, now);
@@ -124,7 +127,8 @@ static const char *take_deletes(struct catchup_fetch *f, slice state)
     return rc == STORE_OK ? NULL : store_rc_text(rc);
 }
 
-/* One message, or a gap, behind what is there. NULL: it is stored. */
+/* Stores one received message or gap at the end of the stream, or applies CATCHUP_DELETES. Returns NULL on
+ * success, and otherwise the reason of the failure. */
 static const char *store(struct catchup_fetch *f, slice body, int64_t now)
 {
     struct entry e;
@@ -139,7 +143,7 @@ static const char *store(struct catchup_fetch *f, slice body, int64_t now)
     bool range = e.op == ENTRY_REMOVE_RANGE;
     uint64_t seq = range ? e.range.first : e.message.lseq;
     if (range ? e.range.count == 0 || e.range.first + e.range.count - 1 <= last : seq <= last)
-        return NULL; /* two may answer */
+        return NULL; /* A duplicate is ignored, because two feeds may reply. */
     if (seq != last + 1 || (range && e.range.first + e.range.count - 1 > f->last) || seq > f->last)
         return "wrong sequence for skipped msg";
     struct stream_entry s = {.kind = STREAM_SKIP, .seq = seq, .count = range ? e.range.count : 1};
@@ -171,5 +175,5 @@ bool catchup_fetch_message(struct catchup_fetch *f, slice subject, slice reply, 
     if (reply.len > 0)
         f->link->send(f->link->ctx, reply, SLICE_EMPTY, SLICE_EMPTY);
     f->at = now + NEXT_WAIT;
-    return last_of(f) >= f->last; /* whether or not an end comes */
+    return last_of(f) >= f->last; /* The fetch is complete without the leader's end marker. */
 }

@@ -6,7 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The item has room for `bytes` bytes after its entries. */
+/* Appends an item with room for `count` entries and `bytes` further bytes. Returns NULL on allocation
+ * failure. */
 static struct committed *add(struct committed_queue *q, uint64_t index, size_t count, size_t bytes)
 {
     struct committed *c = malloc(sizeof *c + count * sizeof c->entries[0] + bytes);

@@ -40,12 +40,12 @@ bool consumer_group_has_other_rules(const struct consumer_group *g)
     return rules != 0 && rules != g->options.rules;
 }
 
-/* The consumer that works on it is gone. */
+/* Closes the leader's in-memory copy of the state, after the consumer that used it has been freed. */
 static void forget_ahead(struct consumer_group *g)
 {
     g->engine = NULL;
     if (g->ahead != NULL)
-        (void)consumer_store_close(g->ahead, 0); /* it is in memory */
+        (void)consumer_store_close(g->ahead, 0); /* Closing a store in memory cannot fail. */
     g->ahead = NULL;
 }
 
@@ -61,7 +61,7 @@ static void follow_wall_clock(struct consumer_group *g)
 
 void consumer_group_leave(struct consumer_group *g)
 {
-    follow_wall_clock(g); /* The state may be saved next, or go on without the group. */
+    follow_wall_clock(g); /* The state may be saved next, or be used further without the group. */
     consumer_group_forget(g);
     bool served = g->lead.role == GROUP_LEADER;
     if (group_leads(g))
@@ -89,7 +89,7 @@ void consumer_group_stop(struct consumer_group *g, const char *why)
     g->sink.trouble(g->sink.ctx, why);
 }
 
-/* ---- who leads ---- */
+/* ---- leadership ---- */
 
 void consumer_group_on_leader_change(struct consumer_group *g, bool we, uint64_t term)
 {
@@ -138,7 +138,8 @@ void consumer_group_confirm_all(struct consumer_group *g, int64_t now)
     consumer_group_release(g, now);
 }
 
-/* A copy of the state, for the consumer to be ahead of it. */
+/* Opens g->ahead, the in-memory copy of the state on which the leader's consumer runs ahead of the log.
+ * Returns false on failure. */
 static bool open_ahead(struct consumer_group *g, int64_t now)
 {
     const struct consumer_store_options o = {.policy = g->options.policy};
@@ -147,7 +148,7 @@ static bool open_ahead(struct consumer_group *g, int64_t now)
     if (consumer_store_open(&o, &g->ahead, why) != STORE_OK)
         return false;
     if (!consumer_store_has_state(g->options.state))
-        return true; /* the consumer chooses where it starts */
+        return true; /* Without a state, the consumer chooses its own start. */
     return copy_state(g->ahead, g->options.state, group_wall(g, now));
 }
 
@@ -157,13 +158,15 @@ static slice encode(struct consumer_group *g, struct byte_buf *b, int64_t now)
     return b->failed ? SLICE_EMPTY : buf_view(b);
 }
 
-/* The consumer was there before this log: the others have to hear where it is. */
+/* Proposes the whole state as a snapshot entry. The consumer existed before this Raft log, so the followers
+ * cannot learn its position otherwise. */
 static void found(struct consumer_group *g, int64_t now)
 {
     struct byte_buf b = {0};
     const struct raft_entry e = {RAFT_SNAPSHOT, encode(g, &b, now)};
     if (e.data.len > 0)
-        (void)g->sink.propose(g->sink.ctx, g->lead.term, &e, 1); /* if not, another one leads */
+        /* A failure means that another replica leads. */
+        (void)g->sink.propose(g->sink.ctx, g->lead.term, &e, 1);
     buf_free(&b);
 }
 
@@ -174,7 +177,7 @@ static void take_lead(struct consumer_group *g, int64_t now)
     bool is_new = !consumer_store_has_state(g->options.state);
     if (!open_ahead(g, now) || !g->sink.lead(g->sink.ctx, g->ahead)) {
         consumer_group_leave(g);
-        g->lead.won = 0; /* It gives this term up. */
+        g->lead.won = 0; /* This replica gives up leading in this term. */
         g->sink.step_down(g->sink.ctx);
         return;
     }
@@ -187,7 +190,7 @@ static void take_lead(struct consumer_group *g, int64_t now)
     consumer_group_reject_old_pulls(g);
 }
 
-/* ---- the state in place of the log ---- */
+/* ---- snapshots ---- */
 
 static void save(struct consumer_group *g, bool force, int64_t now)
 {
@@ -206,7 +209,8 @@ static void save_when_due(struct consumer_group *g, int64_t now)
 {
     if (g->since_entries == 0 || g->stopped)
         return;
-    /* A restart begins from the state that the log begins with. */
+    /* The first snapshot is saved at once, because a restart must begin from the state with which the log
+     * begins. */
     if (!g->has_state && consumer_store_has_state(g->options.state))
         save(g, false, now);
     if (g->save_at == STORE_TIME_NONE)
@@ -237,7 +241,7 @@ void consumer_group_turn(struct consumer_group *g, int64_t now)
     follow_wall_clock(g);
     consumer_adopt_times(g->options.state, group_wall(g, now));
     consumer_group_apply(g, now);
-    report(g); /* which may make us the leader */
+    report(g); /* Reporting the applied index may make this replica the leader. */
     if (group_lead_is_lost(&g->lead)) {
         consumer_group_release(g, now);
         consumer_group_leave(g);

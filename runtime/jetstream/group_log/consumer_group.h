@@ -19,7 +19,9 @@
  *
  * The engine has no I/O and runs on the stream's thread. The Raft callbacks only queue, and
  * consumer_group_turn does the work. `now` and deadlines are monotonic times. The group copies the slices
- * that it keeps. */
+ * that it keeps.
+ *
+ * Tests: test_consumer_group, test_cluster_consumers */
 #ifndef JETSTREAM_CLUSTER_CONSUMER_GROUP_H
 #define JETSTREAM_CLUSTER_CONSUMER_GROUP_H
 
@@ -32,14 +34,15 @@
 
 struct consumer_group;
 
-/* The callbacks of a group. Only the last two may be NULL. A callback must not call the group, except
- * as described above and in struct stream_group_sink. */
+/* The callbacks of a group. Only notes_requests and may_lead may be NULL. A callback must not call the group,
+ * except as described above and in struct stream_group_sink. */
 struct consumer_group_sink {
     void *ctx;
     /* These four work like those of struct stream_group_sink. */
     enum raft_rc (*propose)(void *ctx, uint64_t term, const struct raft_entry *, size_t count);
     void (*applied)(void *ctx, uint64_t processed, uint64_t applied);
-    enum raft_rc (*snapshot)(void *ctx, slice state, bool force); /* synchronous only with `force` */
+    /* The snapshot is saved synchronously only if `force` is set. */
+    enum raft_rc (*snapshot)(void *ctx, slice state, bool force);
     void (*step_down)(void *ctx);
     /* Reports a failure after which nothing more is applied. The owner steps down, reports the error, and
      * closes and reopens the group after a delay. */
@@ -60,12 +63,15 @@ struct consumer_group_sink {
 
 struct consumer_group_options {
     struct consumer_group_sink sink;
-    const struct consumer_stream *stream; /* for its wall_offset; borrowed like `state` */
+    /* Only its wall_offset is read. It is borrowed until consumer_group_free. */
+    const struct consumer_stream *stream;
     struct consumer_store *state; /* the consumer's durable state; borrowed until consumer_group_free */
     struct consumer_policy policy;
     bool keeps_interest; /* the stream has interest or work queue retention */
     bool at_once;        /* deliveries are not held: ack policy none, or flow control */
-    uint64_t rules;      /* A leader records it as REMARK_RULES. */
+    /* A value that identifies the configuration under which the state changes. A leader records it as
+     * REMARK_RULES. */
+    uint64_t rules;
 };
 
 /* Creates a group as a follower. Returns NULL on allocation failure. */
@@ -79,14 +85,16 @@ bool consumer_group_has_other_rules(const struct consumer_group *);
 
 /* ---- inputs from the Raft group (struct raft_upper) ---- */
 
-/* Queue a copy of the committed entries of one index, or of a snapshot, and call sink.wake. */
+/* These two functions queue a copy of the committed entries of one index, or of a snapshot, and call
+ * sink.wake. */
 void consumer_group_committed(struct consumer_group *, uint64_t index, const struct raft_entry *,
                               size_t count);
 void consumer_group_state(struct consumer_group *, uint64_t index, slice snapshot);
-/* Records that this replica has become the leader in `term` (`we`), or is not the leader. */
+/* Records that this replica has become the leader in `term` if `we` is set, and otherwise that it is not the
+ * leader. */
 void consumer_group_on_leader_change(struct consumer_group *, bool we, uint64_t term);
-/* Takes RAFT_NOTE_WRITTEN: the deliveries and statuses of all proposed entries need not wait for their
- * commit. The owner calls it only for a consumer whose deliveries a crash may undo. */
+/* Handles RAFT_NOTE_WRITTEN: a quorum has written all proposed entries, so their deliveries and statuses need
+ * not wait for the commit. The owner calls it only for a consumer whose deliveries a crash may undo. */
 void consumer_group_written(struct consumer_group *);
 /* Returns the role and its terms. The pointer is valid as long as the group. */
 const struct group_lead *consumer_group_lead(const struct consumer_group *);
@@ -120,11 +128,12 @@ bool consumer_group_when_committed(struct consumer_group *, void (*fn)(void *ctx
  * committed state, and pass notifications to the leader's consumer. */
 extern const struct stream_consumer_ops consumer_group_ops;
 
-/* Prepares for the end of the log, when this server goes on alone. A follower applies the queued entries.
- * A leader takes its uncommitted decisions into the state, and the result says whether it has. */
+/* Prepares for the end of the Raft log, when the consumer continues with this server as its only replica. A
+ * follower applies the queued entries. A leader copies its uncommitted decisions into the durable state.
+ * Returns true if it has done that copy. */
 bool consumer_group_conclude(struct consumer_group *, int64_t now);
-/* Emits the effects of those decisions, after the owner has made the state durable. consumer_group_leave must
- * follow. */
+/* Emits the held effects of the decisions that consumer_group_conclude has kept, after the owner has made the
+ * state durable. consumer_group_leave must follow. */
 void consumer_group_confirm_all(struct consumer_group *, int64_t now);
 /* Returns whether all decisions of the leader's consumer are committed, and their effects sent. */
 bool consumer_group_is_settled(const struct consumer_group *);
@@ -135,8 +144,9 @@ struct consumer_group_status {
 };
 void consumer_group_status(const struct consumer_group *, struct consumer_group_status *);
 
-/* [within sink.propose] Returns whether a power cut must not undo these proposals once they are committed,
- * whatever `replica_ack` says: they have a reset or a new configuration. */
+/* Returns true if the entries that are being proposed contain a reset or a new configuration. A power cut
+ * must not undo those once they are committed, whatever `replica_ack` says. Call it only within
+ * sink.propose. */
 bool consumer_group_must_sync(const struct consumer_group *);
 
 #endif

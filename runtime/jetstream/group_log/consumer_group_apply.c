@@ -3,7 +3,8 @@
 
 #include "base/duration.h"
 
-#define REQUESTS_MAX (1u << 20)    /* bytes of their subjects */
+/* The most bytes of reply subjects that a follower keeps for the leader's waiting pull requests. */
+#define REQUESTS_MAX (1u << 20)
 #define SKEW_MIN     NS_PER_SECOND /* a smaller difference between clocks is not corrected */
 
 void consumer_group_committed(struct consumer_group *g, uint64_t index, const struct raft_entry *entries,
@@ -23,7 +24,8 @@ void consumer_group_state(struct consumer_group *g, uint64_t index, slice snapsh
 
 /* ---- epochs (consumer/epochs.h) ---- */
 
-/* Changing or removing an existing remark allocates nothing, so these cannot fail. */
+/* These two functions ignore the store's result, because changing or removing an existing remark allocates
+ * nothing and cannot fail. */
 static void unconfirm_epoch(struct consumer_store *s)
 {
     struct remark r = remarks_get(&consumer_store_state(s)->remarks, REMARK_EPOCH, REMARK_ONLY);
@@ -41,7 +43,8 @@ static void drop_unconfirmed_epoch(struct consumer_store *s)
 
 /* ---- entries ---- */
 
-/* An ack of all settles those before it, too. */
+/* Reports an acknowledged message to retention. Unless the ack policy is explicit, the ack also settles all
+ * pending messages before it. */
 static void settle(struct consumer_group *g, uint64_t seq)
 {
     const struct seqmap *pending = &consumer_store_state(g->options.state)->pending;
@@ -58,7 +61,9 @@ static void take_change(struct consumer_group *g, const struct consumer_entry *e
 {
     struct consumer_entry first = *e;
     if (e->kind == CONSUMER_ENTRY_SKIPPED && !consumer_store_has_state(g->options.state)) {
-        first.kind = CONSUMER_ENTRY_RESET; /* where it begins is its state, also when that is 1 */
+        /* The first skip becomes a reset, so that the consumer has a state even if it starts at sequence
+         * 1. */
+        first.kind = CONSUMER_ENTRY_RESET;
         e = &first;
     }
     if (e->kind == CONSUMER_ENTRY_ACKED ||
@@ -68,14 +73,16 @@ static void take_change(struct consumer_group *g, const struct consumer_entry *e
         consumer_store_state(g->options.state)->delivered.stream + (e->kind != CONSUMER_ENTRY_DELIVERED))
         drop_unconfirmed_epoch(g->options.state);
     enum store_rc rc = consumer_apply(g->options.state, e, group_wall(g, now));
+    /* The consumer may have skipped messages that retention can now remove. */
     if (g->options.keeps_interest &&
         (e->kind == CONSUMER_ENTRY_SKIPPED || e->kind == CONSUMER_ENTRY_RESET || e->ts == CONSUMER_DROPPED))
-        g->sink.settled(g->sink.ctx, 0); /* it may have passed over some */
+        g->sink.settled(g->sink.ctx, 0);
     if (rc == STORE_NO_MEMORY || store_rc_is_io(rc))
         consumer_group_stop(g, store_rc_text(rc));
 }
 
-/* A pull request waits at the leader, or does not any more. */
+/* Records that a pull request has started or stopped waiting at the leader. If this replica becomes the
+ * leader, it sends those requests a 409 status. */
 static void take_request(struct consumer_group *g, slice reply, bool waits)
 {
     struct byte_reader r = byte_reader_of(buf_view(&g->requests));
@@ -90,7 +97,7 @@ static void take_request(struct consumer_group *g, slice reply, bool waits)
         break;
     }
     if (!waits || group_leads(g) || g->requests.len + reply.len + 4 > REQUESTS_MAX)
-        return; /* whoever is not told runs into its own time limit */
+        return; /* A client whose request is not recorded gets no status, and times out. */
     buf_u32(&g->requests, (uint32_t)reply.len);
     buf_slice(&g->requests, reply);
 }
@@ -103,7 +110,7 @@ static uint64_t trailer_of(slice skip_entry, size_t index)
     return skip_entry.len >= at + sizeof(uint64_t) ? get_u64(skip_entry.ptr + at) : 0;
 }
 
-/* Returns false if the skip entry has no remark after those. */
+/* Applies the remark that follows the two trailers of a skip entry. Returns false if the entry has none. */
 static bool take_remark(struct consumer_group *g, slice skip_entry)
 {
     struct byte_reader in = byte_reader_of(slice_from(skip_entry, 1 + 3 * sizeof(uint64_t)));
@@ -175,7 +182,7 @@ static void take_entry(struct consumer_group *g, slice bytes, int64_t now)
     }
 }
 
-/* ---- states ---- */
+/* ---- snapshots ---- */
 
 static void take_state(struct consumer_group *g, slice bytes, int64_t now)
 {
@@ -189,7 +196,8 @@ static void take_state(struct consumer_group *g, slice bytes, int64_t now)
     if (rc != STORE_OK)
         consumer_group_stop(g, rc == STORE_BAD_STATE || rc == STORE_INVALID ? why : store_rc_text(rc));
     else if (g->options.keeps_interest)
-        g->sink.settled(g->sink.ctx, 0); /* it may have been done with some meanwhile */
+        /* The snapshot may settle messages that the old state still needed. */
+        g->sink.settled(g->sink.ctx, 0);
 }
 
 void consumer_group_apply(struct consumer_group *g, int64_t now)
@@ -199,7 +207,7 @@ void consumer_group_apply(struct consumer_group *g, int64_t now)
         if (c->is_state)
             take_state(g, c->state, now);
         g->has_state |= c->is_state;
-        if (!c->is_state && c->count == 0) { /* Each term begins with such an entry. */
+        if (!c->is_state && c->count == 0) { /* Each Raft term begins with an index that has no entries. */
             unconfirm_epoch(g->options.state);
             if (g->ahead != NULL)
                 unconfirm_epoch(g->ahead);

@@ -6,7 +6,7 @@
 
 /* ---- decisions ---- */
 
-/* Room for one more entry, whose length is written behind it. */
+/* Begins an entry in g->out with a placeholder for its length, and returns the offset for out_end. */
 static size_t out_begin(struct consumer_group *g)
 {
     size_t at = g->out.len;
@@ -14,7 +14,8 @@ static size_t out_begin(struct consumer_group *g)
     return at;
 }
 
-/* Without memory the consumer knows more than the log will: somebody else has to lead. */
+/* Completes the entry that out_begin has begun. After an allocation failure this replica steps down, because
+ * its consumer has made a decision that the log will not have. */
 static void out_end(struct consumer_group *g, size_t at)
 {
     if (g->out.failed) {
@@ -56,7 +57,7 @@ static void on_decided(void *ctx, const struct consumer_entry *e)
     out_end(g, at);
 }
 
-/* The remark follows the two trailers of a skip entry that skips nothing. */
+/* Queues a remark for the log. It is encoded after the two trailers of a skip entry that skips nothing. */
 static void on_remarked(void *ctx, const struct remark *r)
 {
     struct consumer_group *g = ctx;
@@ -115,7 +116,7 @@ void consumer_group_propose(struct consumer_group *g)
     for (size_t i = 0; list != NULL && i < count; i++)
         list[i] = (struct raft_entry){RAFT_NORMAL, take_bytes(&r, take_u32(&r))};
     if (list == NULL || g->sink.propose(g->sink.ctx, g->lead.term, list, count) != RAFT_OK)
-        g->sink.step_down(g->sink.ctx); /* the consumer knows more than the log will */
+        g->sink.step_down(g->sink.ctx); /* The consumer has made decisions that the log will not have. */
     free(list);
     g->out_must_sync = false;
     g->out_count = 0;
@@ -127,7 +128,7 @@ bool consumer_group_must_sync(const struct consumer_group *g)
     return g->out_must_sync;
 }
 
-/* ---- what waits ---- */
+/* ---- held effects ---- */
 
 static bool is_emitted_at_once(const struct consumer_group *g, uint64_t mark)
 {
@@ -184,7 +185,8 @@ static struct consumer_message message_of(const struct held *h)
                                      .how = h->how};
 }
 
-/* false: its reader is behind. Whoever left meanwhile does not get it: it comes again in its time. */
+/* Emits a held effect. Returns false if a delivery meets backpressure. A message whose subscriber has left is
+ * dropped, and is redelivered after its ack wait. */
 static bool tell(struct consumer_group *g, const struct held *h, int64_t now)
 {
     const struct consumer_message m = message_of(h);
@@ -216,7 +218,9 @@ void consumer_group_written(struct consumer_group *g)
         g->sink.wake(g->sink.ctx);
 }
 
-/* A status has a header. The reply to an ack has none, and confirms that the ack is durable. */
+/* Returns true if a held effect may be emitted. Deliveries and statuses need only be written by a quorum, if
+ * that is reported. The reply to an ack, which has no header, confirms that the ack is durable and so waits
+ * for the commit. */
 static bool is_due(const struct consumer_group *g, const struct held *h)
 {
     bool confirms_nothing = h->kind == HELD_MESSAGE || (h->kind == HELD_ANSWER && h->hdr > 0);
@@ -266,7 +270,8 @@ bool consumer_group_when_committed(struct consumer_group *g, void (*fn)(void *ct
 
 /* ---- the consumer's effects ---- */
 
-/* What is delivered is decided right behind this call: the message waits for that entry. */
+/* The consumer records the delivery right after this call, so the message is held until that next entry is
+ * committed. */
 static enum consumer_verdict on_deliver(void *ctx, const struct consumer_message *m)
 {
     struct consumer_group *g = ctx;
@@ -293,11 +298,12 @@ static void on_answer(void *ctx, slice to, slice reply, slice hdr)
     if (is_emitted_at_once(g, g->decided) || (g->options.at_once && hdr.len > 0))
         g->real->answer(g->real_ctx, to, reply, hdr);
     else
-        (void)hold(g, HELD_ANSWER, g->decided, &m); /* whoever gets none asks again */
+        /* If the allocation fails, the client gets no reply and repeats its request. */
+        (void)hold(g, HELD_ANSWER, g->decided, &m);
 }
 
-/* The copy waits for the mark of its message. Otherwise the next leader could deliver a message again that is
- * a dead letter already. */
+/* A dead letter is held until the entry that marks its message is committed. Otherwise the next leader could
+ * redeliver a message that is a dead letter already. */
 static enum consumer_verdict on_dead_letter(void *ctx, const struct consumer_message *m)
 {
     struct consumer_group *g = ctx;
@@ -318,7 +324,7 @@ static void on_advise(void *ctx, slice subject, slice json)
     g->real->advise(g->real_ctx, subject, json);
 }
 
-/* Each replica hears of it when it is committed. */
+/* Does nothing, because each replica reports a settled message when it applies the committed entry. */
 static void on_settled(void *ctx, uint64_t seq)
 {
     (void)ctx;

@@ -1,7 +1,7 @@
 /* Implements struct stream_consumer_ops for a replicated consumer, on every replica. */
 #include "jetstream/group_log/consumer_group_private.h"
 
-/* By what is committed: the leader's consumer may know more. */
+/* Returns the committed state. The leader's consumer may be ahead of it. */
 static const struct consumer_state *state_of(const struct consumer_group *g)
 {
     return consumer_store_state(g->options.state);
@@ -30,12 +30,14 @@ static bool needs(void *member, uint64_t seq)
 {
     const struct consumer_group *g = member;
     const struct consumer_state *s = state_of(g);
-    if (seqmap_get(&s->redelivered, seq) != NULL) /* past max_deliver it waits for a late ack */
+    /* A message that has exhausted max_deliver is kept for a late ack. */
+    if (seqmap_get(&s->redelivered, seq) != NULL)
         return true;
     return seq > s->delivered.stream || seqmap_get(&s->pending, seq) != NULL;
 }
 
-/* The rest is for the one who delivers; what he makes of it comes to the others by the log. */
+/* The remaining operations concern only the leader's consumer. Its resulting decisions reach the followers
+ * through the log. */
 
 static void wake(void *member)
 {

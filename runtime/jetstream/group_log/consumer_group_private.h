@@ -11,9 +11,9 @@ enum held_kind { HELD_MESSAGE, HELD_ANSWER, HELD_CALL, HELD_DEAD_LETTER };
 /* An effect of the leader's consumer that waits for a commit. */
 struct held {
     struct held *next;
-    uint64_t mark; /* released when `committed` reaches this count */
+    uint64_t mark; /* The effect is emitted when the group's `committed` reaches this count. */
     enum held_kind kind;
-    void (*fn)(void *ctx, bool lost); /* HELD_CALL */
+    void (*fn)(void *ctx, bool lost); /* For HELD_CALL, the function to call. */
     void *ctx;
     uint64_t seq;
     unsigned how;
@@ -31,7 +31,8 @@ struct consumer_group {
     struct entry_scratch room;
     bool stopped;
     bool has_state;
-    int64_t wall_offset;  /* of the clock by which the state has its delivery times */
+    /* The stream's wall_offset to which the state's delivery times were last adjusted. */
+    int64_t wall_offset;
     int64_t leader_ahead; /* how far the time in the last delivery was ahead of this server's clock, or 0 */
     uint64_t since_entries, since_bytes;
     int64_t saved_at, save_at;
@@ -45,7 +46,7 @@ struct consumer_group {
     const struct consumer_sink *real;
     void *real_ctx;
     uint64_t decided, committed; /* counts of entries since this replica became the leader */
-    uint64_t written;            /* how many of those a quorum has written, as far as it was reported */
+    uint64_t written;            /* The number of those entries that a quorum is reported to have written. */
     struct byte_buf out;         /* this turn's proposals, each after a u32 length */
     size_t out_count;
     bool out_must_sync; /* see consumer_group_must_sync */
@@ -84,7 +85,7 @@ void consumer_group_forget(struct consumer_group *);
 void consumer_group_reject_old_pulls(struct consumer_group *);
 /* Queues an entry that makes the consumer start at `seq`. */
 void consumer_group_skip(struct consumer_group *, uint64_t seq);
-/* Has a leader propose its rules, unless the state names them. */
+/* On the leader, queues an entry that records options.rules, unless the state has that value already. */
 void consumer_group_record_rules(struct consumer_group *);
 
 #endif

@@ -47,7 +47,7 @@ static const struct codec_json_field document_rows[] = {
 static const struct codec_json_table document_table =
     CODEC_JSON_TABLE("server.ConsumerState", struct document, document_rows);
 
-/* ---- out ---- */
+/* ---- writing ---- */
 
 static void put_entry(struct codec_json_writer *w, const struct seqmap_entry *e, bool pending)
 {
@@ -106,11 +106,11 @@ void consumer_state_json_limit(struct codec_out *json, int64_t until)
 {
     char member[48];
     snprintf(member, sizeof member, ",\"midge_until\":%" PRId64 "}", until > 0 ? until : 1);
-    json->len--; /* its closing brace */
+    json->len--; /* Removes the object's closing brace. */
     codec_out_put(json, slice_str(member));
 }
 
-/* ---- in ---- */
+/* ---- reading ---- */
 
 static bool read_table(const struct codec_json_table *table, void *into, slice json)
 {
@@ -119,7 +119,7 @@ static bool read_table(const struct codec_json_table *table, void *into, slice j
     return codec_json_read(table, into, json, &o, &error);
 }
 
-/* "7", as the key of a map. */
+/* Parses a quoted decimal key, such as "7", into a sequence. Returns false if it is invalid or 0. */
 static bool read_key(const struct codec_json_token *key, uint64_t *seq)
 {
     *seq = 0;

@@ -24,8 +24,9 @@ bool consumer_state_put_json(struct codec_json_writer *, const struct consumer_s
  * consistent; consumer_state_check does. */
 bool consumer_state_read_json(struct consumer_state *, slice json);
 
-/* A state from another copy of a stream says nothing of messages that are newer than that copy's last one.
- * These add its timestamp to a complete object as "midge_until", and return it or 0. */
+/* A state that comes from another copy of a stream, such as a backup, is not valid for messages that are
+ * newer than that copy's last one. consumer_state_json_limit adds that message's timestamp to a complete JSON
+ * object as "midge_until". consumer_state_json_until returns the timestamp, or 0. */
 void consumer_state_json_limit(struct codec_out *json, int64_t until);
 int64_t consumer_state_json_until(slice json);
 

@@ -11,7 +11,7 @@
 #define FLAG_SOURCED 1u
 
 /* The decision after a message's flags: this byte, the bits below, then a subject if it was transformed,
- * and the origin's times if it is a copy. */
+ * and the origin's times if the message is mirrored or sourced. */
 #define DECISION_MAGIC       0xd1
 #define DECISION_NO_INTEREST 1u
 #define DECISION_SUBJECT     2u
@@ -24,7 +24,7 @@ void entry_scratch_free(struct entry_scratch *room)
     buf_free(&room->bytes);
 }
 
-/* So many bytes of the room, which are free to use; NULL without memory. */
+/* Empties the scratch memory and returns `n` bytes of it, or NULL on allocation failure. */
 static uint8_t *room_for(struct entry_scratch *room, size_t n)
 {
     room->bytes.len = 0;
@@ -85,7 +85,8 @@ static const struct codec_json_field range_fields[] = {
 static const struct codec_json_table range_table =
     CODEC_JSON_TABLE("server.DeleteRange", struct range, range_fields);
 
-/* Their strings are at most three times as long as the text. */
+/* Parses the JSON body of an entry into `into`. Its strings go to the scratch memory, and are at most three
+ * times as long as the JSON text. */
 static enum entry_rc read_document(const struct codec_json_table *t, slice json, struct entry_scratch *room,
                                    void *into)
 {
@@ -115,7 +116,7 @@ static void put_document(struct byte_buf *b, enum entry_op op, const struct code
     free(out.ptr);
 }
 
-/* Asked by nobody is the same as asked by null. */
+/* Treats a client of JSON null like an absent client. */
 static void forget_null(struct entry_requester *a)
 {
     if (slice_eq_str(a->client, "null"))
@@ -156,7 +157,7 @@ static enum entry_rc read_message(slice body, struct entry_message *m)
     m->data = take_bytes(&r, take_u32(&r));
     if (r.bad)
         return ENTRY_BAD;
-    m->sourced = (take_uv(&r) & FLAG_SOURCED) != 0; /* the first servers had no flags */
+    m->sourced = (take_uv(&r) & FLAG_SOURCED) != 0; /* Old servers wrote no flags, which reads as 0. */
     m->origin_ts = m->origin_latest = 0;
     m->decided = take_magic(&r, DECISION_MAGIC);
     if (m->decided)
@@ -337,7 +338,7 @@ static enum entry_rc read_delivery(struct byte_reader *r, bool whole, struct ent
     return r->bad ? ENTRY_BAD : ENTRY_OK;
 }
 
-/* ---- any of them ---- */
+/* ---- reading any entry ---- */
 
 static enum entry_rc read_batched(struct byte_reader *r, struct entry_scratch *room, struct entry *e)
 {
@@ -454,7 +455,8 @@ static const struct codec_json_field old_fields[] = {
 static const struct codec_json_table old_table =
     CODEC_JSON_TABLE("server.streamSnapshot", struct old_state, old_fields);
 
-/* Its list becomes blocks, a run each. */
+/* Decodes a snapshot in the older JSON form. Each of its deleted sequences becomes a run of length 1 in
+ * *blocks. */
 static enum entry_rc read_old_state(slice json, struct entry_scratch *room, struct stream_state_head *h,
                                     slice *blocks)
 {
@@ -463,7 +465,7 @@ static enum entry_rc read_old_state(slice json, struct entry_scratch *room, stru
     struct byte_buf runs = {0};
     if (json.len > ENTRY_DECOMPRESSED_MAX)
         return ENTRY_BAD;
-    size_t size = 256 + 8 * json.len; /* "1," makes a number of eight bytes */
+    size_t size = 256 + 8 * json.len; /* The two characters "1," decode to a number of eight bytes. */
     void *block = malloc(size);
     struct codec_arena arena = codec_arena_on(block, size);
     const struct codec_json_options options = {.arena = &arena};

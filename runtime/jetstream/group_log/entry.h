@@ -46,8 +46,8 @@ static inline bool entry_is_message(uint8_t op)
 /* A leader proposes no more than every release reads: entry_fits checks RAFT_DATA_MAX and these two. */
 #define ENTRY_DECOMPRESSED_MAX (40u << 20) /* a message before its compression; above a store's limit */
 #define ENTRY_DOCUMENT_MAX     (1u << 20)  /* the JSON of a purge */
-/* The readers take more, because the Go server and midge up to 0.5.0 have proposed more. They read any JSON
- * that Raft has carried, and decompress up to this size. */
+/* The readers accept larger entries, because the Go server and midge up to 0.5.0 have proposed them. They
+ * read any JSON that fits a Raft message, and decompress up to this size. */
 #define ENTRY_READ_MAX (256u << 20)
 
 struct entry_message {
@@ -100,8 +100,10 @@ struct entry_remove {
     /* Not empty: this is a policy entry (stream_group_policy.c). Its `seq` is 0, so servers that do not know
      * the member remove nothing. */
     slice policy;
-    slice tier; /* likewise, a record of the stream's tier (tier/record.h) */
-    slice fact; /* likewise, a fact of the stream (stream/history.h) */
+    /* If not empty, the entry carries a record of the stream's tier (tier/record.h), and `seq` is 0. */
+    slice tier;
+    /* If not empty, the entry carries a fact of the stream's history (stream/history.h), and `seq` is 0. */
+    slice fact;
 };
 
 /* The body of ENTRY_DELIVERED. ENTRY_ACKED has only the first two fields. */
@@ -165,7 +167,7 @@ void entry_put_message(struct byte_buf *, const struct entry_message *, const st
 void entry_put_gap(struct byte_buf *, uint64_t lseq);
 /* Appends an entry that skips `count` sequences from `first` on. */
 void entry_put_range(struct byte_buf *, uint64_t first, uint64_t count);
-/* Append the other entries of a stream, and then those of a consumer. */
+/* Each of these functions appends one entry: the first two for a stream, the others for a consumer. */
 void entry_put_purge(struct byte_buf *, const struct entry_purge *);
 void entry_put_remove(struct byte_buf *, const struct entry_remove *);
 void entry_put_delivered(struct byte_buf *, const struct entry_delivery *);

@@ -6,7 +6,7 @@ static void ignore_wake(void *ctx)
     (void)ctx;
 }
 
-/* feed_consumer reads `stopped` instead. */
+/* The failure is ignored here, because feed_consumer checks the group's `stopped`. */
 static void ignore_trouble(void *ctx, const char *why)
 {
     (void)ctx, (void)why;

@@ -4,7 +4,9 @@
 #include "jetstream/group_log/stream_group_private.h"
 #include "jetstream/stream/history.h"
 
-#define TURNS_MAX 1000000 /* for one index; a turn takes thousands of steps */
+#define TURNS_MAX                                                                             \
+    1000000 /* The most turns for applying one log index. Each turn takes thousands of steps. \
+             */
 
 /* ---- the engines' callbacks ---- */
 
@@ -43,7 +45,7 @@ static void ignore_progress(void *ctx, uint64_t processed, uint64_t applied)
     (void)ctx, (void)processed, (void)applied;
 }
 
-/* drain reads `stopped` instead. */
+/* The failure is ignored here, because `drain` checks the group's `stopped`. */
 static void ignore_trouble(void *ctx, enum stream_group_trouble trouble, const char *why)
 {
     (void)ctx, (void)trouble, (void)why;

@@ -92,7 +92,7 @@ static bool read_info(slice body, char name[JS_NAME_MAX + 1], struct consumer_st
     struct js_failure unread = {0};
     if (!js_document_read(&info_table, &t, body, false, &unread))
         return false;
-    /* `delivered` has also passed the messages that wait for their keys. */
+    /* The info's `delivered` position also includes the messages that are parked for their keys. */
     bool has_open = t.num_ack_pending > 0 || t.midge_ordering.waiting_messages > 0;
     bool named = copy_name(t.name, name);
     s->floor = t.ack_floor;

@@ -46,7 +46,7 @@ static bool is_alone(const struct read_index *p, const struct read_view *s, uint
     return count >= s->quorum;
 }
 
-/* ---- the leader's place ---- */
+/* ---- the leader's read index ---- */
 
 void read_index_on_leader_reply(struct read_index *p, uint32_t number, raft_id leader, uint64_t term,
                                 uint64_t index)
@@ -76,7 +76,7 @@ bool read_index_reached(const struct read_index *p, const struct read_view *s)
     return p->place <= (p->by_sequence ? s->last : s->processed);
 }
 
-/* ---- questions ---- */
+/* ---- requests ---- */
 
 static void send_request(struct read_index *p, const struct read_link *link, const struct read_view *s,
                          int64_t now)
@@ -93,7 +93,8 @@ static void send_request(struct read_index *p, const struct read_link *link, con
     p->again = now + READ_TICK;
     if (!s->leads)
         (s->go_leads ? link->request_sequences : link->request_index)(link->ctx, p->number);
-    /* A midge leader's reply has its term, and with this replica it is a quorum of three. */
+    /* The first attempt needs no request for terms if the quorum is two. A midge leader's reply contains its
+     * term, and the leader and this replica form that quorum. */
     if (!s->leads && !s->go_leads && s->leader != 0 && first && s->quorum <= 2 && !s->forgot &&
         is_member(s, s->self))
         return;
@@ -115,7 +116,7 @@ static enum read_verdict end(struct read_index *p, int64_t now)
     return p->leaderless ? READ_STALE : READ_NOW;
 }
 
-/* Repeats the question after its timeout, or at once if the leader has changed. */
+/* Repeats the request after its timeout, or at once if the leader or the term has changed. */
 static void repeat_when_due(struct read_index *p, const struct read_link *link, const struct read_view *s,
                             int64_t now)
 {
@@ -129,11 +130,12 @@ static void repeat_when_due(struct read_index *p, const struct read_link *link, 
     send_request(p, link, s, now);
 }
 
-/* Handles a tick. */
+/* Handles a tick of a round that is not complete, and returns the verdict. `sure` says that a quorum has
+ * confirmed the leader's term. */
 static enum read_verdict handle_tick(struct read_index *p, const struct read_link *link,
                                      const struct read_view *s, int64_t now, bool sure)
 {
-    if (sure) { /* there is one, and we are not so far */
+    if (sure) { /* The leader is confirmed, but this replica has not applied its read index yet. */
         p->again = now + READ_TICK;
         return ++p->waits >= READ_LAG_TICKS ? READ_LATE : READ_WAIT;
     }

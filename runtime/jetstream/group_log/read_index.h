@@ -66,19 +66,20 @@ struct read_response {
 
 /* The state of the engine. Zeroed memory is idle, and nothing needs to be freed. */
 struct read_index {
-    uint32_t number; /* of the current request; at most nine digits */
+    uint32_t number; /* The number of the current request. It has at most nine digits. */
     bool open;       /* a round is running */
     bool known;      /* the leader has replied with `term` and `place` */
     bool by_sequence;
     bool abandoned; /* a round was cancelled, so the replies that peers owe may be lost */
     uint64_t term, place;
-    int64_t again;          /* the next tick */
+    int64_t again;          /* The time of the next tick. */
     unsigned age, timeout;  /* ticks since the request was sent, and until it is repeated */
-    raft_id request_leader; /* with the next two fields, the view in which the request was sent */
+    raft_id request_leader; /* This field and the next two record the view in which the request was sent. */
     uint64_t request_term;
     bool request_leading;
-    unsigned tries, waits; /* ticks spent waiting for replies, and in step 3 */
-    bool leaderless;       /* no leader was found in time: reads are stale */
+    /* The ticks spent waiting for replies, and the ticks spent waiting to apply the read index. */
+    unsigned tries, waits;
+    bool leaderless; /* no leader was found in time: reads are stale */
     struct read_response responses[READ_PEERS_MAX];
 };
 

@@ -11,10 +11,10 @@
 #define SLOT_RETRY      (100 * RAFT_MS)
 #define RECHECK_FIRST   RAFT_S
 #define RECHECK_MOST    (15 * RAFT_S)
-#define RECHECKS        8u /* when nothing is known to be missing */
+#define RECHECKS        8u /* The most background rounds while no message is known to be missing. */
 #define PEER_REMEMBERED (5 * RAFT_S)
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 void repair_log(const struct repair *r, int level, const char *format, ...)
 {
@@ -56,7 +56,7 @@ struct repair *repair_new(const struct repair_sink *sink, struct stream *s, raft
     r->self = self;
     snprintf(r->sync, sizeof r->sync, "%.*s", (int)sync.len, (const char *)slice_ptr(sync));
     snprintf(r->inbox, sizeof r->inbox, "$JSC.R.%016" PRIx64 ".*", random);
-    repair_recheck(r); /* an earlier release may have left holes without a trace */
+    repair_recheck(r); /* An earlier release may have lost messages without recording the damage. */
     r->is_inherited = is_inherited(r->store);
     repair_subject(r, self, r->requests);
     r->sink.subscribe(r->sink.ctx, slice_str(r->requests), true);
@@ -161,7 +161,8 @@ static void report_outcome(struct repair *r, uint64_t missing, bool all_asked)
                    all_asked ? "no replica has" : "the operator has given up", repaired);
 }
 
-/* After a loss the replica asks until every member has answered, and otherwise a few times. */
+/* Schedules the next background round. After a loss the replica repeats its rounds until every member has
+ * replied, and otherwise at most RECHECKS times. */
 static void plan_recheck(struct repair *r, const struct repair_view *v, bool was_blocked, bool settled)
 {
     if (was_blocked)
@@ -176,8 +177,8 @@ static void plan_recheck(struct repair *r, const struct repair_view *v, bool was
     r->recheck_wait = 2 * r->recheck_wait < RECHECK_MOST ? 2 * r->recheck_wait : RECHECK_MOST;
 }
 
-/* Unblocks the replica. `deleted`: what is still missing was deleted. `settled`: no further peer could help.
- */
+/* Ends the repair and unblocks the replica. `deleted` says that the messages which are still missing are
+ * known to be deleted. `settled` says that no further peer could supply any. */
 static void finish(struct repair *r, const struct repair_view *v, bool deleted, bool settled)
 {
     bool damaged = damage_of(r).damaged, was_blocked = repair_is_blocked(r);
@@ -212,7 +213,7 @@ static void await_silent_member(struct repair *r, const struct repair_view *v)
         repair_log(r, 3, "waits for the replica that may have its missing messages. To give them up, run: %s",
                    stream_loss_command(r->stream, command));
     r->awaited = r->round.silent;
-    if (r->round.silent_is_online) /* It may be a Go server, which only answers as the leader. */
+    if (r->round.silent_is_online) /* The peer may be a Go server, which replies only while it leads. */
         r->sink.step_down(r->sink.ctx);
     r->next_round = v->now + ROUND_PAUSE;
 }
@@ -243,8 +244,9 @@ static void start_next_pass(struct repair *r, const struct repair_view *v)
         end_round(r, v, false);
 }
 
-/* The leader comes first: it is the furthest, and the only Go server that answers. A peer that is known to
- * have a missing message takes its place, because the leader may have the same hole. */
+/* Starts a round. The leader is queried first, because it is the most current peer, and a Go server replies
+ * only while it leads. A peer that is known to have a missing message goes first instead, because the leader
+ * may lack it too. */
 static void begin_round(struct repair *r, const struct repair_view *v, bool damaged)
 {
     struct repair_round *round = &r->round;
@@ -281,8 +283,9 @@ static void give_up_storing(struct repair *r, const struct repair_view *v)
     r->next_round = v->now + ROUND_PAUSE;
 }
 
-/* The store would skip the leader's next messages as removed. The Go server and midge 0.2.0 leave such a
- * store when they purge it up to a raised first_seq, outside the log. */
+/* Requests a restart with an empty store, because this store ends after the leader's and would skip the
+ * leader's next messages as removed. The Go server and midge 0.2.0 leave such a store when they purge it up
+ * to a raised first_seq, outside the log. */
 static void replace_diverged(struct repair *r, const struct repair_view *v)
 {
     repair_log(r, 2, "is empty and ends after the leader's last sequence: fetching it again");
@@ -291,7 +294,8 @@ static void replace_diverged(struct repair *r, const struct repair_view *v)
     r->next_round = v->now + ROUND_PAUSE;
 }
 
-/* Only a leader can tell that the store has diverged, and the previous one may have been an older server. */
+/* After a change of leader, checks an emptied store again. Only a leader can detect that the store has
+ * diverged, and the previous leader may have been an older server that does not report it. */
 static void follow_leader(struct repair *r, const struct repair_view *v)
 {
     if (v->leader == r->leader)
@@ -311,7 +315,7 @@ static void note_silent(struct repair_round *round, const struct repair_view *v,
         round->silent_is_online |= v->members[i] == peer && (v->offline >> i & 1) == 0;
 }
 
-/* Goes on until the round waits for something, or is over. */
+/* Advances the round until it has to wait or is complete. */
 static void advance(struct repair *r, const struct repair_view *v)
 {
     const struct repair_pass *p = &r->pass;
@@ -326,7 +330,9 @@ static void advance(struct repair *r, const struct repair_view *v)
         bool done = p->state == PASS_DONE;
         if (!done)
             note_silent(&r->round, v, p->peer);
-        bool is_extra = p->by_catchup && !repair_has_reason(r); /* The other peers are asked as without it. */
+        /* A precautionary check with a Go leader does not end the round, so the other peers are still
+         * queried. */
+        bool is_extra = p->by_catchup && !repair_has_reason(r);
         r->is_inherited &= !(done && p->by_catchup);
         if (done && p->intact && p->verified && !is_extra)
             end_round(r, v, true);
@@ -345,7 +351,9 @@ static void announce(struct repair *r)
                    missing);
     else
         repair_log(r, 2, "is damaged: asking the other replicas for what is missing");
-    stop_round(r); /* it did not hold the log */
+    /* A running round began before the damage was known, so it has not held the log and cannot store
+     * messages. */
+    stop_round(r);
     r->next_round = 0;
     r->sink.step_down(r->sink.ctx);
 }

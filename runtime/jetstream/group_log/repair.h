@@ -17,16 +17,20 @@
  *  4. It counts as lost only after every member has answered, or the operator has given it up
  * (stream/loss.h). Until then the replica stays blocked, also across restarts.
  *
- * Only for file stores. Owner thread: the stream's. Times are monotonic nanoseconds unless named `wall`. */
+ * Only for file stores. Owner thread: the stream's. Times are monotonic nanoseconds unless named `wall`.
+ *
+ * Tests: test_repair_rounds, test_repair_sim */
 #ifndef JETSTREAM_CLUSTER_REPAIR_H
 #define JETSTREAM_CLUSTER_REPAIR_H
 
 #include "jetstream/group_log/catchup.h"
 #include "raft/raft.h"
 
-#define REPAIR_NEVER      INT64_MAX
-#define REPAIR_PEERS_MAX  16 /* a stream has at most five replicas, and twice that while it moves */
-#define REPAIR_SLOT_BYTES (INT64_C(128) << 20) /* of the memory limit for each slot, which uses a fifth */
+#define REPAIR_NEVER     INT64_MAX
+#define REPAIR_PEERS_MAX 16 /* a stream has at most five replicas, and twice that while it moves */
+/* The server has one slot for repair rounds per this many bytes of its memory limit. A round uses about a
+ * fifth of them. */
+#define REPAIR_SLOT_BYTES (INT64_C(128) << 20)
 
 /* All functions are required, and none may call the engine. */
 struct repair_sink {
@@ -35,10 +39,13 @@ struct repair_sink {
     /* Returns false when it is certain that no server listens. */
     bool (*send)(void *ctx, slice subject, slice reply, slice body);
     void (*log)(void *ctx, int level, const char *line); /* levels of store_hooks.log */
-    void (*step_down)(void *ctx);                        /* if this replica leads the Raft group */
-    void (*restored)(void *ctx);                         /* messages are back in the store */
-    /* Requests a restart with an empty store, because this one cannot take the messages and a verified
-     * peer has them all, or because it has no message and ends after the leader's. */
+    /* Steps down if this replica leads the Raft group. */
+    void (*step_down)(void *ctx);
+    /* Reports that a repair has finished, so that messages may be back in the store. */
+    void (*restored)(void *ctx);
+    /* Requests a restart with an empty store. Either this store cannot take the fetched messages and a
+     * verified peer has them all, or this store has no message and its last sequence is above the
+     * leader's. */
     void (*reset)(void *ctx);
     /* Takes or returns one of the server's slots for rounds that store messages. Returns false if none is
      * free. */
@@ -92,7 +99,7 @@ void repair_recheck(struct repair *);
 
 /* Returns true if the store is damaged or unverified. */
 bool repair_is_blocked(const struct repair *);
-/* Returns the silent member that alone may have the missing messages, or 0. */
+/* Returns the unresponsive member that is the only one that may still have the missing messages, or 0. */
 raft_id repair_awaited(const struct repair *);
 /* Returns whether the log must not be applied now. */
 bool repair_holds_log(const struct repair *);

@@ -11,13 +11,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define CHECK_TIMEOUT     (500 * RAFT_MS) /* for a peer's progress, while nothing is known to be missing */
+/* The timeout for a peer's progress while no message is known to be missing. */
+#define CHECK_TIMEOUT     (500 * RAFT_MS)
 #define FETCH_TIMEOUT     (3 * RAFT_S)
-#define FETCH_TIMEOUT_MAX (120 * RAFT_S) /* after late replies */
-#define ASK_AGAIN         (20 * RAFT_MS) /* a peer that is behind, or reads from its disk */
-#define STORE_BYTES       (4u << 20)     /* fetched bytes that are worth rewriting a block */
-#define FRONT_CHECKED     (1u << 20) /* sequences below the first that a Go leader visits without a reason */
-#define JOIN_WITHIN       512u       /* sequences between two ranges that one catch-up request covers */
+#define FETCH_TIMEOUT_MAX (120 * RAFT_S) /* Late replies lengthen the timeout up to this limit. */
+/* The pause before repeating a request to a peer that lags or is reading from its disk. */
+#define ASK_AGAIN   (20 * RAFT_MS)
+#define STORE_BYTES (4u << 20) /* fetched bytes that are worth rewriting a block */
+/* Without a sign of damage, a Go leader is queried for at most this many sequences below the store's
+ * first. */
+#define FRONT_CHECKED (1u << 20)
+/* One catch-up request covers two ranges if at most this many sequences lie between them. */
+#define JOIN_WITHIN 512u
 
 static int64_t timeout_of(const struct repair *r)
 {
@@ -71,7 +76,8 @@ static bool store_fetched(struct repair *r)
     return p->rc == STORE_OK;
 }
 
-/* Replicas may expire a message at different moments. That a peer still has such a one shows no damage. */
+/* Returns true if the message has expired by `wall`. Replicas expire a message at different moments, so a
+ * peer that still has it is no sign of damage here. */
 static bool has_expired(const struct repair *r, const struct entry_message *m, int64_t wall)
 {
     const struct stream_config *c = stream_config(r->stream);
@@ -82,8 +88,8 @@ static bool has_expired(const struct repair *r, const struct entry_message *m, i
            (stream_limits(c).max_age_ns > 0 && time_after(m->ts, c->max_age) <= wall);
 }
 
-/* Takes one entry of a reply. false: the pass has ended, because the entry is malformed or cannot be stored.
- */
+/* Handles one entry of a reply. Returns false if the pass has ended, because the entry is malformed or cannot
+ * be stored. */
 static bool take_entry(struct repair *r, const struct repair_view *v, slice bytes)
 {
     struct repair_pass *p = &r->pass;
@@ -98,7 +104,9 @@ static bool take_entry(struct repair *r, const struct repair_view *v, slice byte
         m->lseq <= p->fetched_last || m->lseq < stream_tier_first_local(r->stream) ||
         !store_repair_lacks(r->store, m->lseq))
         return true;
-    if (!r->round.stores) { /* the next turn begins another round, which holds the log */
+    /* This round only compares. It marks the store as damaged, and the next turn begins a round that holds
+     * the log and stores messages. */
+    if (!r->round.stores) {
         if (!has_expired(r, m, v->wall)) {
             r->holder = p->peer;
             store_repair_mark_damaged(r->store);
@@ -160,7 +168,8 @@ static bool take_missing(struct repair_pass *p, struct byte_reader *in)
     return true;
 }
 
-/* The peer has sent all that it has, and the store has taken it. */
+/* Ends a pass in which the peer has sent all that it has, and all of it is stored. The sequences in `vouched`
+ * that are still missing count as deleted. */
 static void complete_pass(struct repair *r)
 {
     struct repair_pass *p = &r->pass;
@@ -196,7 +205,8 @@ static void put_request(struct repair *r, const struct repair_view *v, const str
     }
 }
 
-/* A catch-up request names one range. Only while the log is held may it include messages that we have. */
+/* Writes a catch-up request, which can name only one range. It may join several ranges, and so include
+ * messages that this replica has, only while the log is held. */
 static void put_catchup_request(struct repair *r, const struct repair_view *v,
                                 const struct store_range *ranges, size_t count, struct byte_buf *body)
 {
@@ -212,8 +222,10 @@ static void put_catchup_request(struct repair *r, const struct repair_view *v,
     catchup_put_request(body, &request);
 }
 
-/* The peer does not answer repair requests. If it leads, it still answers a catch-up request. A Go leader's
- * followers remove messages by their own clocks and consumers, so it is only asked when there is a reason. */
+/* Handles a peer that does not reply to repair requests: switches to catch-up requests if the peer leads, and
+ * otherwise fails the pass. The followers of a Go leader remove messages by their own clocks and consumers,
+ * so such a leader is queried only on a sign of damage, or once for an inherited store with limits
+ * retention. */
 static void fall_back(struct repair *r, const struct repair_view *v)
 {
     struct repair_pass *p = &r->pass;
@@ -276,7 +288,7 @@ void repair_pass_end(struct repair *r)
     buf_free(&r->pass.fetched);
     buf_free(&r->pass.vouched);
     r->pass.fetched_count = 0;
-    r->number++; /* late replies are ignored */
+    r->number++; /* A new request number makes late replies count for nothing. */
 }
 
 void repair_pass_begin(struct repair *r, const struct repair_view *v, raft_id peer)
@@ -305,7 +317,8 @@ void repair_pass_turn(struct repair *r, const struct repair_view *v)
         }
         fall_back(r, v);
     }
-    if (p->state == PASS_PAUSED && stream_is_removing(r->stream)) { /* The peer's deletions take steps. */
+    /* The peer's deletions are still being applied here, in steps. */
+    if (p->state == PASS_PAUSED && stream_is_removing(r->stream)) {
         p->progress_at = v->now;
         p->at = v->now + ASK_AGAIN;
     }
@@ -315,7 +328,8 @@ void repair_pass_turn(struct repair *r, const struct repair_view *v)
 
 /* ---- replies ---- */
 
-/* The peer has answered for all sequences up to `through`. */
+/* Records that the peer has replied for all sequences up to `through`, and schedules the next request. The
+ * pass fails if the peer makes no progress for too long. */
 static void advance_to(struct repair *r, const struct repair_view *v, uint64_t through)
 {
     struct repair_pass *p = &r->pass;
@@ -330,8 +344,9 @@ static void advance_to(struct repair *r, const struct repair_view *v, uint64_t t
         p->state = PASS_FAILED;
 }
 
-/* The peer is not behind us, so we will come to delete what it has deleted. This comes first: a message that
- * is back by mistake could push a restored one over a limit. */
+/* Removes the messages that the peer's state lists as deleted. That is safe because the peer has applied at
+ * least as much of the log. It precedes the fetch, because a deleted message that damage has brought back
+ * could push a restored message over a limit. */
 static void take_deletions(struct repair *r, const struct repair_view *v, slice state)
 {
     struct repair_pass *p = &r->pass;
@@ -377,7 +392,7 @@ static void take_reply(struct repair *r, const struct repair_view *v, slice body
             p->vouched.len = 0;
     }
     if (reader_left(&in) > 0 && r->round.stores && p->verified && p->intact)
-        r->sink.step_down(r->sink.ctx); /* that peer can lead while we fetch */
+        r->sink.step_down(r->sink.ctx); /* That peer is intact, so it can lead while this replica fetches. */
     while (reader_left(&in) > 0) {
         if (!take_entry(r, v, take_bytes(&in, take_u32(&in))))
             return;
@@ -385,7 +400,7 @@ static void take_reply(struct repair *r, const struct repair_view *v, slice body
     advance_to(r, v, through);
 }
 
-/* One message of a catch-up. An empty one ends it. */
+/* Handles one message of a catch-up, and acknowledges it. An empty message ends the catch-up. */
 static void take_catchup(struct repair *r, const struct repair_view *v, slice reply, slice body)
 {
     struct repair_pass *p = &r->pass;

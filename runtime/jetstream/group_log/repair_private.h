@@ -16,7 +16,7 @@
 #include "jetstream/stream/tiering.h"
 
 #define REPAIR_VERSION    1
-#define REPAIR_RANGES_MAX 1024 /* of one request */
+#define REPAIR_RANGES_MAX 1024 /* The most ranges in one request. */
 /* A reply ends with the message that passes this size, halved as often as the request's flags say from bit
  * REQUEST_HALVINGS_AT on. */
 #define REPAIR_REPLY_BYTES  (1u << 20)
@@ -25,17 +25,23 @@
 
 enum {
     REQUEST_DAMAGED = 1,
-    /* For one range. A verified peer without losses replies with its state as a snapshot has it, in place of
-     * messages. Damage can take tombstones too, and then deleted messages are back. */
+    /* The request has one range, and asks for the peer's deletions. A verified peer without losses replies
+     * with its encoded store state instead of messages. This is needed because damage can also destroy
+     * tombstones, which brings deleted messages back. */
     REQUEST_DELETIONS = 2,
     REQUEST_MISSING = 4, /* The requester understands REPLY_MISSING. Releases up to 0.3.0 ignore this. */
 };
 enum {
-    REPLY_VERIFIED = 1,   /* the peer has no reason to doubt its store */
-    REPLY_INTACT = 2,     /* none of its known damage overlaps the ranges */
-    REPLY_UNASSIGNED = 4, /* it leads, has applied the index, and its last sequence is below their end */
-    REPLY_READING = 8,    /* it has a message in the ranges, and could not read it yet; for 0.3.0 */
-    REPLY_MISSING = 16,   /* the reply ends with the ranges in which a gap of the peer may be no deletion */
+    REPLY_VERIFIED = 1, /* the peer has no reason to doubt its store */
+    REPLY_INTACT = 2,   /* None of the peer's known damage overlaps the requested ranges. */
+    /* The peer leads and has applied the requested index, but its last sequence is below the end of the
+     * ranges. */
+    REPLY_UNASSIGNED = 4,
+    /* The peer has a message in the ranges that it could not read yet. The flag is sent for release 0.3.0. */
+    REPLY_READING = 8,
+    /* The reply ends with the ranges in which a message that the peer lacks may be lost rather than
+     * deleted. */
+    REPLY_MISSING = 16,
 };
 
 enum pass_state {
@@ -61,8 +67,8 @@ struct repair_pass {
     struct byte_buf fetched;             /* entries that are not stored yet, a u32 length before each */
     size_t fetched_count, fetched_bytes; /* the bytes as they will be stored */
     uint64_t fetched_last;
-    /* The ranges, as on the wire, that were missing here when the pass began, and that the peer does not
-     * miss. */
+    /* The ranges, in wire format, that were missing here when the pass began, and in which the peer reports
+     * no damage. A message there that the peer does not send was deleted. */
     struct byte_buf vouched;
 };
 
@@ -85,10 +91,10 @@ struct repair {
     char inbox[CATCHUP_SUBJECT_MAX];    /* $JSC.R.<8>.*; the last token is the request's number */
     bool inbox_open;
     uint32_t number;
-    struct ack_window window; /* sizes the replies */
-    int64_t sent_at;          /* the last request */
-    /* A request for missing messages that has timed out, and when it was sent; 0: none. The inbox stays
-     * subscribed for its reply, from which the timeout learns how slow the link is. */
+    struct ack_window window; /* Measures the throughput of replies, to choose their size. */
+    int64_t sent_at;          /* The time at which the last request was sent. */
+    /* The number of a request that has timed out, and the time at which it was sent, or 0 if there is none.
+     * The inbox stays subscribed for its reply, whose delay lengthens later timeouts. */
     uint32_t overdue;
     int64_t overdue_since;
     int64_t slow_reply; /* how long the last late reply took */
@@ -97,14 +103,18 @@ struct repair {
     struct repair_round round;
     struct repair_pass pass;
     int64_t next_round;
-    raft_id leader;       /* as of the last turn */
-    raft_id holder;       /* the peer at which a comparison has last found a missing message, or 0 */
-    bool is_inherited;    /* another server has left the store, and no Go leader has been asked about it */
+    raft_id leader; /* The Raft leader at the last turn. */
+    raft_id holder; /* the peer at which a comparison has last found a missing message, or 0 */
+    /* Another server implementation has written the store, and it has not been compared with a Go leader
+     * yet. */
+    bool is_inherited;
     bool announced;       /* the current damage has been logged */
     raft_id awaited;      /* see repair_awaited */
     unsigned rechecks;    /* background rounds that are still to be made */
-    int64_t recheck_wait; /* before the next of them */
-    bool compared;        /* since the store was last in doubt, no peer that could help was silent */
+    int64_t recheck_wait; /* The delay before the next background round. */
+    /* Since the store was last in doubt, a round has heard from every peer that could help, or the background
+     * rounds are used up. */
+    bool compared;
     bool wants_deletions; /* REQUEST_DELETIONS has had no answer since the last damage */
 
     uint64_t repaired, repaired_before, lost, supplied;
@@ -126,7 +136,8 @@ void repair_put_missing(const struct repair *, struct byte_buf *);
 void repair_subject(const struct repair *, raft_id member, char out[CATCHUP_SUBJECT_MAX]);
 
 /* ---- repair_fetch.c ---- */
-/* Start a pass with a peer, send its requests and handle timeouts, and handle a reply. */
+/* These three functions start a pass with a peer, send its requests and handle their timeouts, and handle a
+ * reply. */
 void repair_pass_begin(struct repair *, const struct repair_view *, raft_id peer);
 void repair_pass_turn(struct repair *, const struct repair_view *);
 void repair_pass_message(struct repair *, const struct repair_view *, slice subject, slice reply, slice body);

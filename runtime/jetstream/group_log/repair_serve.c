@@ -14,7 +14,8 @@ struct request {
     size_t count;
 };
 
-/* false: malformed. The ranges must be ascending and must not overlap. */
+/* Parses a request, and returns false if it is malformed. The ranges must be ascending and must not
+ * overlap. */
 static bool read_request(slice body, struct request *q)
 {
     struct byte_reader in = byte_reader_of(body);
@@ -86,7 +87,8 @@ static bool is_verified(const struct repair *r)
     return !repair_is_blocked(r) && r->compared;
 }
 
-/* Appends nothing if one of our gaps may be a hole. false: out of memory. */
+/* Appends the store's encoded state, which lists its deletions. It appends nothing if a gap in this store may
+ * be damage. Returns false if the state cannot be encoded. */
 static bool put_deletions(struct repair *r, struct byte_buf *out)
 {
     uint8_t *state;
@@ -100,7 +102,9 @@ static bool put_deletions(struct repair *r, struct byte_buf *out)
     return true;
 }
 
-/* An unverified store vouches for no gap. Beyond the bound, the last range stands for all further ones. */
+/* Appends the ranges in which this store may have lost messages, and their size. An unverified store reports
+ * all sequences. With more than REPAIR_RANGES_MAX ranges, the last one is extended to cover all further
+ * ones. */
 static void put_missing(const struct repair *r, struct byte_buf *out)
 {
     struct store_damage d;
@@ -129,8 +133,9 @@ void repair_serve(struct repair *r, const struct repair_view *v, slice reply, sl
     if ((q.flags & REQUEST_DAMAGED) != 0)
         note_damaged_peer(r, q.peer, v->now);
     store_state(r->store, &st);
-    /* Until a leader has confirmed this log, it may be of another history, as after a restore of volume
-     * snapshots. Its messages then show no hole in a replica without damage. */
+    /* Until a leader has confirmed this replica's log, it may belong to another history, as after a restore
+     * of volume snapshots. Its messages would then prove no loss, so it serves only a requester that knows of
+     * its damage. */
     bool applied =
         v->complete && v->processed >= q.min_processed && (v->current || (q.flags & REQUEST_DAMAGED) != 0);
     bool able = applied && st.last >= q.ranges[q.count - 1].last;

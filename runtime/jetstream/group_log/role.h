@@ -15,19 +15,20 @@
 #include <stdint.h>
 
 enum group_role {
-    GROUP_FOLLOWER, /* It applies the log, and proposes nothing. */
+    GROUP_FOLLOWER, /* The replica applies the log, and proposes nothing. */
     GROUP_ALONE,    /* A stream that had one replica serves without the log until it is first elected. */
-    GROUP_ELECTED,  /* It proposes entries, but does not serve clients. */
-    GROUP_LEADER,   /* It proposes entries and serves clients. */
+    GROUP_ELECTED,  /* The replica proposes entries, but does not serve clients. */
+    GROUP_LEADER,   /* The replica proposes entries and serves clients. */
 };
 
 struct group_lead {
     enum group_role role;
-    uint64_t term; /* in which it is ELECTED or LEADER; otherwise 0 */
+    uint64_t term; /* The term in which this replica is ELECTED or LEADER; otherwise 0. */
     uint64_t won;  /* the term in which Raft says that this replica leads, or 0 */
 };
 
-/* Changes the role, and asserts that the table of transitions allows it. A replica is elected in `won`. */
+/* Changes the role, and asserts that the table of transitions allows it. On an election, `term` is set to
+ * `won`. */
 void group_lead_become(struct group_lead *, enum group_role);
 
 static inline bool group_role_proposes(enum group_role role)

@@ -9,13 +9,14 @@
 #include <string.h>
 
 enum {
-    OUT_KEPT = 8 << 20, /* bytes of room for the proposals of the next turn */
-    GAP_A_TURN = 10000  /* proposals */
+    /* The buffer for proposals is kept for the next turn unless it has grown beyond this many bytes. */
+    OUT_KEPT = 8 << 20,
+    GAP_A_TURN = 10000 /* The most proposals that a gap causes in one turn. */
 };
 #define GAP_AHEAD \
     UINT64_C(50000) /* proposals that are not applied yet: a log with too many loses its leader */
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct stream_group *stream_group_new(const struct stream_group_options *o)
 {
@@ -60,7 +61,7 @@ static void apply_first_seq(struct stream_group *g)
         group_stop(g, STREAM_GROUP_BROKEN, store_rc_text(rc));
 }
 
-/* The log goes: what it has given must be safe in the store. */
+/* The Raft log is about to be deleted, so all its entries must be durable in the store first. */
 bool stream_group_release(struct stream_group *g, int64_t now)
 {
     g->leaving = true;
@@ -180,7 +181,8 @@ static void put_entry(struct stream_group *g, struct byte_buf *b, const struct s
     }
 }
 
-/* Room for one more proposal; its length is written behind it (out_end). */
+/* Begins a proposal in g->out with a placeholder for its length, and sets *at for out_end. Returns false if
+ * this replica cannot propose now. */
 static bool out_begin(struct stream_group *g, size_t *at)
 {
     g->refusal[0] = '\0';
@@ -193,7 +195,9 @@ static bool out_begin(struct stream_group *g, size_t *at)
     return true; /* out_end deals with a failed allocation. */
 }
 
-/* Every proposal ends here, so none reaches the log that a replica could not read. */
+/* Completes the proposal that out_begin has begun. Returns false, and discards it, on allocation failure or
+ * if it is too large. Every proposal passes this check, so the log gets none that a replica could not
+ * read. */
 static bool out_end(struct stream_group *g, size_t at)
 {
     size_t len = g->out.len - at - 4;
@@ -223,7 +227,7 @@ static bool propose_one(struct stream_group *g, const struct stream_entry *e)
     return false;
 }
 
-/* As much of a gap as the log can take now. */
+/* Proposes the skipped sequences of g->gap one by one, as far as GAP_A_TURN and GAP_AHEAD allow. */
 static void propose_gap(struct stream_group *g)
 {
     uint64_t count = g->gap.count, applied = group_state(g).last;
@@ -264,7 +268,8 @@ static void step_down(void *ctx)
     g->sink.step_down(g->sink.ctx);
 }
 
-/* The caller proposes nothing meanwhile, so the log runs empty. */
+/* Returns true while a proposed purge or delete may not be applied yet. The caller proposes nothing
+ * meanwhile, so the log drains and the wait ends. */
 static bool is_removing(void *ctx)
 {
     struct stream_group *g = ctx;
@@ -273,8 +278,9 @@ static bool is_removing(void *ctx)
     return g->removal_proposed;
 }
 
-/* Encodes the message as a proposal would, because only its compressed size has to fit the log. The ID stands
- * for all that a batch and the leader's decision can add. */
+/* Returns true if the message fits into a Raft entry. It is encoded as for a proposal, because only its
+ * compressed size has to fit. The dummy batch ID reserves room for all that a batch and the leader's decision
+ * can add. */
 static bool takes(const struct stream_message *m, struct js_failure *why)
 {
     static const uint8_t id[512];
@@ -327,7 +333,7 @@ const char *stream_group_refusal(const struct stream_group *g)
     return g->refusal[0] != '\0' ? g->refusal : NULL;
 }
 
-/* It does not come back from the log. */
+/* Tells the stream that a proposed message was dropped, so that it will never be applied. */
 static void refuse(struct stream_group *g, slice bytes)
 {
     struct entry e;
@@ -357,9 +363,9 @@ static void propose_all(struct stream_group *g)
     enum raft_rc rc = !group_leads(g) ? RAFT_NOT_LEADER
                       : list == NULL  ? RAFT_NO_MEMORY
                                       : g->sink.propose(g->sink.ctx, g->lead.term, list, count);
-    if (rc != RAFT_OK) { /* they were the last ones: the numbers are free again */
+    if (rc != RAFT_OK) { /* These were the latest proposals, so their message numbers can be used again. */
         g->next = g->out_from;
-        g->policy.owed = true; /* a policy entry may have been among them */
+        g->policy.owed = true; /* A policy entry may have been among the dropped proposals. */
         r = byte_reader_of(buf_view(&g->out));
         while (reader_left(&r) > 0)
             refuse(g, take_bytes(&r, take_u32(&r)));
@@ -374,7 +380,7 @@ static void propose_all(struct stream_group *g)
         g->sink.step_down(g->sink.ctx);
 }
 
-/* ---- who leads ---- */
+/* ---- leadership ---- */
 
 void stream_group_on_leader_change(struct stream_group *g, bool we, uint64_t term)
 {
@@ -406,8 +412,8 @@ static bool has_contents(const struct stream_group *g)
     return has_manifest;
 }
 
-/* The stream had messages before it had this log: the others have to ask us for them. Returns false on
- * allocation failure. */
+/* Proposes the stream's state as a snapshot entry, and saves a snapshot. The stream has messages that this
+ * log lacks, and the entry makes the followers fetch them. Returns false on allocation failure. */
 static bool found(struct stream_group *g, bool is_synced, int64_t now)
 {
     uint8_t *state = NULL;
@@ -416,7 +422,8 @@ static bool found(struct stream_group *g, bool is_synced, int64_t now)
     enum store_rc rc = group_encode(g, &state, &len);
     if (rc == STORE_OK) {
         const struct raft_entry e = {RAFT_SNAPSHOT, slice_make(state, len)};
-        (void)g->sink.propose(g->sink.ctx, g->lead.term, &e, 1); /* if not, another one leads */
+        /* A failure means that another replica leads. */
+        (void)g->sink.propose(g->sink.ctx, g->lead.term, &e, 1);
     }
     free(state);
     g->has_state = rc != STORE_NO_MEMORY && (is_synced ? group_draft(g, now) : group_save(g, now));
@@ -492,13 +499,14 @@ void stream_group_turn(struct stream_group *g, int64_t now)
     bool more = false;
     if (g->stream == NULL)
         return;
-    bool rolling_back = !stream_is_durable(g->stream, 0); /* The loss is counted only after the rollback. */
+    /* stream_losses counts a failed write only after its rollback has finished. */
+    bool rolling_back = !stream_is_durable(g->stream, 0);
     if ((rolling_back || stream_losses(g->stream) != g->losses) && g->lead.role != GROUP_ALONE)
         group_stop(g, STREAM_GROUP_BROKEN, "a write has failed");
     if (stream_ready(g->stream)) {
         group_subscribe_sync(g, true);
         more = group_apply(g, now);
-        group_report(g); /* which may make us the leader */
+        group_report(g); /* Reporting the applied index may make this replica the leader. */
         if (group_lead_is_lost(&g->lead))
             become_follower(g, now);
         if (may_take_lead(g))

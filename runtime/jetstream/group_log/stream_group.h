@@ -21,7 +21,9 @@
  *
  * The engine has no I/O and runs on the stream's thread. The Raft callbacks only queue. stream_group_turn
  * does the work, and the owner calls it instead of stream_turn. `now` and deadlines are monotonic times.
- * The group copies the slices that it keeps. */
+ * The group copies the slices that it keeps.
+ *
+ * Tests: test_stream_group, test_stream_group_apply, test_stream_group_peers, test_catchup, test_group_sim */
 #ifndef JETSTREAM_CLUSTER_STREAM_GROUP_H
 #define JETSTREAM_CLUSTER_STREAM_GROUP_H
 
@@ -53,12 +55,12 @@ struct stream_group_sink {
     /* Saves a snapshot at the applied index and compacts the log, synchronously. With `force` it does so
      * even while other replicas are catching up. */
     enum raft_rc (*snapshot)(void *ctx, slice state, bool force);
-    /* Save a snapshot in two steps without waiting for the disk, with raft_node_draft and
+    /* These two callbacks save a snapshot in two steps without waiting for the disk, with raft_node_draft and
      * raft_node_save_draft. The group takes the second step once the store is durable. */
     enum raft_rc (*draft)(void *ctx, slice state);
     void (*save_pending_snapshot)(void *ctx);
-    /* On the leader, reply to an applied purge or delete request. `why` is NULL on success, and `count` is
-     * the number of purged messages. */
+    /* On the leader, these two callbacks reply to an applied purge or delete request. `why` is NULL on
+     * success, and `count` is the number of purged messages. */
     void (*purged)(void *ctx, const struct entry_purge *, const struct js_failure *why, uint64_t count);
     void (*removed)(void *ctx, const struct entry_remove *, const struct js_failure *why);
     /* Sends a flow control reply of a mirror or source, which a leader has passed through the log. */
@@ -124,8 +126,8 @@ void stream_group_postpone_fetch(struct stream_group *, bool on, int64_t now);
 /* While `on` is true, a message that would take the last quarter of the disk's headroom is not applied. It
  * waits for a later turn, or for a snapshot that replaces it. */
 void stream_group_spare_disk(struct stream_group *, bool on);
-/* Makes the next turn save a snapshot if the log is long for a replica without room, or with `always` if it
- * has any new entry. */
+/* Makes the next turn save a snapshot if the log exceeds the lower limit that applies while the disk is short
+ * of room or, with `always`, if the log has any new entry. */
 void stream_group_compact_soon(struct stream_group *, bool always);
 /* Ends all catch-ups and frees the group. Call it before the stream ends. */
 void stream_group_free(struct stream_group *);
@@ -148,17 +150,18 @@ void stream_group_diverged(struct stream_group *, const char *why);
 /* Says that the entries up to `index` may be old, because they come from the disk or from a catch-up. The
  * duplicate window of later ones begins when they are applied. */
 void stream_group_delayed(struct stream_group *, uint64_t index);
-/* Says that another server has become the leader. A running catch-up asks that one without its usual pause.
- */
+/* Reports that another server has become the leader. A running catch-up sends its request to the new leader
+ * without the usual pause. */
 void stream_group_new_leader(struct stream_group *);
-/* Lets the next lead begin with the stream's state, which the other replicas may never have got. */
+/* Makes this replica propose the stream's state when it next becomes the leader, because the other replicas
+ * may never have received it. */
 void stream_group_announce_again(struct stream_group *);
 /* Ends a catch-up that no replica can serve, because damage has cut the end off the files of each. Marks what
  * is missing as damage, so that the repair engine collects what each peer still has. Does nothing when no
  * catch-up runs, or when the file store fails. */
 void stream_group_abandon_catchup(struct stream_group *, int64_t now);
-/* Records that this replica has become the leader in `term` (`we`, RAFT_NOTE_LEADER), or is not the
- * leader. */
+/* Records that this replica has become the leader in `term` if `we` is set (RAFT_NOTE_LEADER), and otherwise
+ * that it is not the leader. */
 void stream_group_on_leader_change(struct stream_group *, bool we, uint64_t term);
 
 /* ---- the role (role.h) ---- */
@@ -214,13 +217,14 @@ void stream_group_save_at_shutdown(struct stream_group *, int64_t now);
  * proposed now, or is too large. */
 bool stream_group_purge(struct stream_group *, const struct entry_purge *);
 bool stream_group_remove(struct stream_group *, const struct entry_remove *);
-/* After one of those has returned false, returns the text of entry_fits, or NULL if a retry can succeed. The
- * text is valid until the next proposal. */
+/* After stream_group_purge or stream_group_remove has returned false, returns why the entry is too large
+ * (entry_fits), or NULL if a retry can succeed. The text is valid until the next proposal. */
 const char *stream_group_refusal(const struct stream_group *);
 
 /* Handles a message that arrived on a subscription of the catch-up link. */
 void stream_group_message(struct stream_group *, slice subject, slice reply, slice body, int64_t now);
-/* Returns true if such a message has to wait for the disk. The owner offers it again after the next turn. */
+/* Returns true if a message for stream_group_message has to wait for the disk. The owner offers it again
+ * after the next turn. */
 bool stream_group_defers(struct stream_group *, slice subject, slice body);
 
 struct stream_group_status {
@@ -228,8 +232,9 @@ struct stream_group_status {
     uint64_t term;
     uint64_t failed; /* the number of refused messages (clfs) */
     bool catching_up;
-    bool fetch_postponed; /* It is catching up, and stream_group_postpone_fetch has stopped that. */
-    bool replaying;       /* the store is ahead of `applied` */
+    /* The replica needs a catch-up, but stream_group_postpone_fetch has suspended it. */
+    bool fetch_postponed;
+    bool replaying; /* the store is ahead of `applied` */
     bool broken;
     uint64_t applied, processed;
     uint64_t begun; /* clients may have had replies for entries up to this index */
@@ -239,8 +244,9 @@ void stream_group_status(const struct stream_group *, struct stream_group_status
 /* Returns how many messages a catch-up still has to transfer to the peer, or 0 if it has none. */
 uint64_t stream_group_lag(const struct stream_group *, slice peer);
 
-/* [within sink.propose] Returns whether a power cut must not undo these proposals once they are committed,
- * whatever `replica_ack` says: they have a purge, an erase, a new configuration or a leader's first entry. */
+/* Returns true if the entries that are being proposed contain a purge, an erase, a new configuration or a
+ * leader's first entry. A power cut must not undo those once they are committed, whatever `replica_ack` says.
+ * Call it only within sink.propose. */
 bool stream_group_must_sync(const struct stream_group *);
 
 #endif

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define STEP_SIZE 4096 /* entries that one turn applies */
+#define STEP_SIZE 4096 /* The most entries that one turn applies. */
 
 /* ---- from the raft group ---- */
 
@@ -73,7 +73,8 @@ static void check_epochs(const struct stream_group *g)
 
 /* ---- messages ---- */
 
-/* "NATS/1.0 100 ": a mirror or source tells its origin that it has what came. */
+/* Returns true if the entry carries no message but a flow control reply (status 100), with which a mirror or
+ * source confirms the deliveries of its origin. */
 static bool is_flow(const struct entry_message *m)
 {
     return m->data.len == 0 && m->reply.len > 0 && slice_starts(m->hdr, SLICE_LIT("NATS/1.0 100 "));
@@ -84,7 +85,8 @@ static bool is_gap(const struct entry_message *m)
     return m->subject.len == 0 && m->ts == 0 && m->hdr.len == 0 && m->data.len == 0;
 }
 
-/* A mirror begins with whatever its origin has. A Go leader begins at first_seq without a snapshot. */
+/* Returns true if an empty stream may begin after `seq`. A mirror begins at whatever sequence its origin has,
+ * and a Go leader begins at first_seq without sending a snapshot. */
 static bool may_begin_after(const struct stream_group *g, uint64_t seq)
 {
     const struct stream_config *c = stream_config(g->stream);
@@ -103,7 +105,8 @@ static bool begin_at(struct stream_group *g, uint64_t lseq, const struct store_s
     return !g->stopped;
 }
 
-/* The stream had messages before it had this log, and here are none of them: they come first. */
+/* Starts a catch-up and returns true if this follower's store is empty although messages precede this entry.
+ * That happens if the stream had messages before it had this log. */
 static bool lacks_all(struct stream_group *g, const struct entry_message *m, uint64_t index, int64_t now)
 {
     if (group_leads(g) || group_state(g).last > 0 || m->lseq <= g->failed ||
@@ -116,8 +119,8 @@ static bool lacks_all(struct stream_group *g, const struct entry_message *m, uin
     return true;
 }
 
-/* The store has passed this message. Returns false if the store contradicted the log and was truncated: then
- * the message has to be applied. */
+/* Replays the entry of a sequence that the store has already passed. Returns false if the store contradicted
+ * the log and was truncated, so that the message has to be applied. */
 static bool replay(struct stream_group *g, const struct stream_entry *e, uint64_t seq, bool finish,
                    int64_t now)
 {
@@ -136,7 +139,8 @@ static bool replay(struct stream_group *g, const struct stream_entry *e, uint64_
     return true;
 }
 
-/* `following`: the number of messages after this one in its batch. */
+/* Applies one message or gap entry to the stream. `following` is the number of messages after this one in its
+ * batch. */
 static void store(struct stream_group *g, const struct entry_message *m, const struct stream_entry *e,
                   uint64_t following, int64_t now)
 {
@@ -147,7 +151,8 @@ static void store(struct stream_group *g, const struct entry_message *m, const s
             g->sink.flow(g->sink.ctx, m->reply, m->hdr);
         return;
     }
-    if (before < g->cursor || (m->lseq == 0 && g->cursor != 0)) /* the snapshot covers it */
+    /* The last snapshot already covers this message. */
+    if (before < g->cursor || (m->lseq == 0 && g->cursor != 0))
         return;
     if (e->kind == STREAM_STORE && !m->decided)
         group_follow_configuration(g);
@@ -160,7 +165,8 @@ static void store(struct stream_group *g, const struct entry_message *m, const s
     group_advance(g, group_state(g).last);
     if (result == STREAM_REFUSED)
         g->failed++;
-    else if (result == STREAM_BROKEN || result == STREAM_LATER) /* what was admitted waits for no read */
+    /* STREAM_LATER is an error too, because an admitted message never has to wait for a read. */
+    else if (result == STREAM_BROKEN || result == STREAM_LATER)
         group_stop(g, STREAM_GROUP_BROKEN, "a message could not be stored");
 }
 
@@ -184,7 +190,7 @@ static void store_message(struct stream_group *g, const struct entry_message *m,
 
 /* ---- batches ---- */
 
-/* It was interrupted: none of it is in the stream. */
+/* Discards an incomplete batch, and counts its messages as refused. None of them is in the stream. */
 static void drop_batch(struct stream_group *g)
 {
     g->failed += g->batch.count;
@@ -208,7 +214,8 @@ static void end_batch(struct stream_group *g, int64_t now)
     g->batch.held.len = 0;
 }
 
-/* One that began before our state did, which has all of it. */
+/* Returns true if the entry belongs to a batch that began before the last snapshot, and whose messages the
+ * store already has. */
 static bool is_known(struct stream_group *g, const struct entry *e)
 {
     return g->batch.count == 0 && e->batch.seq > 1 && e->message.lseq - g->failed < group_state(g).last;
@@ -267,7 +274,9 @@ static void take_remove(struct stream_group *g, const struct entry_remove *r, in
                                    .seq = r->seq,
                                    .erase = !r->no_erase,
                                    .why = &why};
-    if (r->seq > g->cursor && group_is_replaying(g)) /* the message did not exist yet */
+    /* At this position of the log the message did not exist yet, so the replayed delete must not remove
+     * it. */
+    if (r->seq > g->cursor && group_is_replaying(g))
         return;
     if (stream_apply(g->stream, &e, now, &gone) == STREAM_BROKEN)
         group_stop(g, STREAM_GROUP_BROKEN, "a message could not be removed");
@@ -304,7 +313,7 @@ static void purged(void *ctx, const struct js_failure *why, uint64_t count)
     }
     group_advance(g, g->purge_reaches < group_state(g).last ? g->purge_reaches : group_state(g).last);
     group_resume(g);
-    if (g->next < end) /* it may pass over sequences that nobody has had */
+    if (g->next < end) /* A purge can move the last sequence past numbers that no message has used. */
         g->next = end;
     if (group_leads(g) && entry_read(buf_view(&g->purge), &room, &e) == ENTRY_OK &&
         e.purge.requester.reply.len > 0)
@@ -314,8 +323,8 @@ static void purged(void *ctx, const struct js_failure *why, uint64_t count)
     g->sink.wake(g->sink.ctx);
 }
 
-/* A purge that is replayed must spare later messages. One with `keep` cannot, and need not: it was complete
- * before they were stored. */
+/* Starts the purge of a committed entry. A replayed purge must spare later messages. A purge with `keep`
+ * cannot do that and is skipped, which is safe because it had completed before they were stored. */
 static void take_purge(struct stream_group *g, const struct entry_purge *p, slice bytes, int64_t now)
 {
     struct stream_purge_request r = {
@@ -395,7 +404,8 @@ static enum store_rc begin_trim(struct stream_group *g, slice state, const struc
     enum store_rc rc = group_state(g).last != h->last ? stream_suspend_policy(g->stream) : STORE_OK;
     if (rc == STORE_OK)
         rc = stream_tier_install(g->stream, group_manifest_of(state), h->first);
-    /* Since an old snapshot, messages may have returned from the tier. */
+    /* The front is not trimmed for a snapshot with an outdated manifest, because messages may have returned
+     * from the tier since. */
     if (rc == STORE_OK || rc == STORE_OLD_UPDATE)
         rc = stream_trim(g->stream, rc == STORE_OK ? h->first : 0, blocks);
     return rc;
@@ -413,9 +423,11 @@ static bool take_state(struct stream_group *g, uint64_t index, slice state, bool
                    "the state of the stream cannot be read");
         return false;
     }
-    if (is_entry && g->cursor > h.last) /* it was encoded before entries that precede it */
+    /* This snapshot entry is outdated: it was encoded before some of the entries that precede it in the
+     * log. */
+    if (is_entry && g->cursor > h.last)
         return true;
-    if (!g->trimming) { /* before the snapshot changes the store */
+    if (!g->trimming) { /* The epochs are checked before the snapshot changes the store. */
         stream_epochs_read(g->stream, group_facts_of(state));
         check_epochs(g);
     }
@@ -476,7 +488,8 @@ void group_resume(struct stream_group *g)
         group_stop(g, STREAM_GROUP_BROKEN, store_rc_text(rc));
 }
 
-/* Policy entries alone do not call for a first snapshot: every new stream would pay for one. */
+/* Returns true if the index has an entry other than ENTRY_REMOVE, which also carries policy entries. Those
+ * alone do not trigger the first snapshot, because every new stream would pay for one. */
 static bool has_more_than_removals(const struct committed *c)
 {
     for (size_t i = c->at; i < c->count; i++) {
@@ -487,13 +500,14 @@ static bool has_more_than_removals(const struct committed *c)
     return false;
 }
 
-/* As far as it goes now; true: all of it is done. */
+/* Applies the snapshot or the entries of one index as far as possible. Returns true if all are applied. */
 static bool take_committed(struct stream_group *g, struct committed *c, int64_t now, size_t *budget)
 {
     struct raft_entry e;
     if (c->is_state) {
         bool done = take_state(g, c->index, c->state, false, now);
-        store_commit(stream_store(g->stream)); /* the log that had what is not written yet has gone */
+        /* The store is committed now, because the log can no longer supply its unwritten changes. */
+        store_commit(stream_store(g->stream));
         g->has_state = true;
         g->saved_failed = g->failed;
         return done;
@@ -502,7 +516,7 @@ static bool take_committed(struct stream_group *g, struct committed *c, int64_t 
         group_report(g);
         g->has_state = group_draft(g, now); /* Without the snapshot, a restart has more to do. */
     }
-    if (c->count == 0) /* a new leader */
+    if (c->count == 0) /* An index without entries marks a new leader's term, which interrupts a batch. */
         drop_batch(g);
     while (!is_held(g) && committed_entry(c, &e)) {
         if (turn_is_overdue() || awaits_disk(g, c) || !take_typed(g, c->index, &e, now))
@@ -535,7 +549,7 @@ bool group_apply(struct stream_group *g, int64_t now)
         committed_drop(&g->log);
         group_resume(g);
         if (g->log.first == NULL)
-            group_report(g); /* Raft may have kept more back. */
+            group_report(g); /* Raft may have held back further committed entries until this report. */
     }
     return g->log.first != NULL && !is_held(g) && !awaits_disk(g, g->log.first);
 }

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define FEEDS_MAX 64 /* at a time; a group has fewer replicas */
+#define FEEDS_MAX 64 /* The most feeds at a time. A group has fewer replicas than that. */
 
 static void drop_feed(struct feed **at)
 {
@@ -65,8 +65,9 @@ void stream_group_new_leader(struct stream_group *g)
         g->sink.wake(g->sink.ctx);
 }
 
-/* A replica asks for messages. The leader answers; where there is none, because those with the longest logs
- * miss messages, so does whoever has them. */
+/* Handles a replica's catch-up request by starting a feed. Normally only the leader replies. If there is no
+ * leader, because the replicas with the longest logs lack messages, any replica that has the messages
+ * replies. */
 static void take_request(struct stream_group *g, slice inbox, slice body, int64_t now)
 {
     struct catchup_request r;
@@ -74,7 +75,7 @@ static void take_request(struct stream_group *g, slice inbox, slice body, int64_
     size_t count = 0;
     if ((!group_leads(g) && g->sink.has_leader(g->sink.ctx)) || inbox.len == 0 ||
         catchup_read_request(body, &room, &r) != ENTRY_OK || g->applied < r.min_applied) {
-        entry_scratch_free(&room); /* it asks again */
+        entry_scratch_free(&room); /* The replica repeats its request. */
         return;
     }
     if (group_state(g).last < r.last) {

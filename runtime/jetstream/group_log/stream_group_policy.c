@@ -76,8 +76,9 @@ void group_follow_configuration(struct stream_group *g)
 
 /* ---- proposing ---- */
 
-/* Returns whether the meta group was rolled back, so that the indexes in the policy belong to a lost history:
- * its index has fallen, or has another configuration than the log names for it. */
+/* Returns whether the meta group was rolled back, so that the indexes in the policy belong to a lost history.
+ * That is so if the meta index has fallen, or if the configuration at that index differs from the policy that
+ * was proposed for it. */
 static bool meta_was_rolled_back(const struct stream_group *g, uint64_t meta_index)
 {
     if (meta_index < g->policy.seen_index)
@@ -121,7 +122,8 @@ void group_policy_restart(struct stream_group *g)
     update_informed(g);
 }
 
-/* Does this server have a change that the log lacks? Consumers matter only where several share a message. */
+/* Returns true if this server knows of a configuration change that the log lacks. A change of consumers
+ * counts only where several consumers share a message. */
 static bool has_changes(const struct stream_group *g, const struct stream_policy *configured)
 {
     return g->policy.updated_index > g->policy.proposed_index ||
@@ -141,7 +143,7 @@ static bool propose(struct stream_group *g, int64_t now)
                                    .no_erase = true,
                                    .policy = buf_view(&bytes)};
     bool done = !bytes.failed && stream_group_remove(g, &e);
-    /* An entry that only brings the time for an expiry repeats the policy in force. */
+    /* An entry that only advances the time for an expiry repeats the current policy, and needs no fsync. */
     g->out_must_sync |=
         done && (g->policy.term != g->lead.term || g->policy.meta_index != g->policy.proposed_index);
     buf_free(&bytes);

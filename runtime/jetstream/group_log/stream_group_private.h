@@ -12,8 +12,8 @@
 /* An atomic batch whose last entry is not applied yet. None of its messages is in the stream. */
 struct open_batch {
     uint64_t count;       /* 0: no batch is open */
-    uint64_t before;      /* the log index before the one in which it begins */
-    struct byte_buf id;   /* of the last batch message */
+    uint64_t before;      /* The log index before the one in which the batch begins. */
+    struct byte_buf id;   /* The batch's ID. */
     struct byte_buf held; /* its messages, a u32 length before each */
 };
 
@@ -23,18 +23,18 @@ struct feed {
 };
 
 struct group_policy {
-    /* Of the last policy entry that was applied. */
+    /* The term of the last policy entry that was applied. */
     uint64_t term;
-    uint64_t meta_index;         /* the highest that any leader had seen */
+    uint64_t meta_index;         /* The highest index of the meta group's log that any leader had seen. */
     bool expiring;               /* the entry needs another turn */
-    struct store_age_range aged; /* how far it has come */
+    struct store_age_range aged; /* The progress of that entry's expiry. */
 
-    /* From stream_group_informed. */
+    /* The values that stream_group_informed has reported. */
     uint64_t seen_index;
     bool changed;
-    uint64_t updated_index; /* from stream_group_updated */
+    uint64_t updated_index; /* The meta index that stream_group_updated has reported. */
 
-    /* On the leader: the last policy entry that it has proposed, or has to if `owed`. */
+    /* On the leader, the last policy that it has proposed or, if `owed` is set, still has to propose. */
     struct stream_policy proposed;
     uint64_t proposed_index;
     bool owed;
@@ -54,7 +54,8 @@ struct stream_group {
     uint64_t reported_processed, reported_applied;
     struct entry_scratch room;
     struct open_batch batch;
-    /* The stream's last sequence at this position of the log. Below the store's, entries are replayed. */
+    /* The stream's last sequence at the current position of the log. While it is below the store's last
+     * sequence, entries are replayed. */
     uint64_t cursor;
     uint64_t ahead_through;   /* a catch-up has brought the removals of the log up to this index */
     uint64_t delayed_through; /* see stream_group_delayed */
@@ -62,8 +63,9 @@ struct stream_group {
     uint64_t failed;       /* the number of refused messages (clfs) */
     uint64_t saved_failed; /* `failed` in the last snapshot */
     bool purging;
-    bool trimming;          /* the removals of the snapshot at the front of the log have begun */
-    bool removal_proposed;  /* for stream_log.is_removing */
+    bool trimming; /* the removals of the snapshot at the front of the log have begun */
+    /* A purge or delete was proposed and may not be applied yet (stream_log.is_removing). */
+    bool removal_proposed;
     uint64_t purge_reaches; /* a purge without a filter moves the last sequence up to here */
     struct byte_buf purge;  /* the running purge's entry, for its reply */
     bool stopped;           /* group_stop was called: nothing more is applied */
@@ -78,7 +80,7 @@ struct stream_group {
     uint64_t next;       /* the number of the next proposed message (clseq) */
     struct byte_buf out; /* proposals of this turn, a u32 length before each */
     size_t out_count;
-    uint64_t out_from; /* `next` before the first of them */
+    uint64_t out_from; /* The value of `next` before this turn's first proposal. */
     uint64_t out_batch;
     bool out_must_sync;          /* see stream_group_must_sync */
     char refusal[ENTRY_WHY_MAX]; /* see stream_group_refusal */
@@ -90,7 +92,7 @@ struct stream_group {
     /* Snapshots. */
     bool has_state;
     uint64_t since_entries, since_bytes;
-    uint64_t log_bytes; /* from the options */
+    uint64_t log_bytes; /* The bytes of entries that trigger a snapshot, or 0 for the default. */
     int64_t state_at;
     int64_t save_after; /* the last attempt failed: no retry before this time */
     unsigned unsaved;   /* consecutive failed attempts */
@@ -100,7 +102,9 @@ struct stream_group {
     bool snapshot_pending;  /* a pending snapshot waits until the store is durable up to
                                `pending_snapshot_mark` */
     uint64_t pending_snapshot_mark;
-    uint64_t pending_sync_mark; /* The store of a stream that was scaled up may have a sync interval. */
+    /* The pending snapshot also waits for the store's fsync up to this mark, because the store of a stream
+     * that was scaled up may have a sync interval. */
+    uint64_t pending_sync_mark;
 
     struct catchup_fetch fetch;
     bool postpones_fetch; /* see stream_group_postpone_fetch */
@@ -144,11 +148,12 @@ enum store_rc group_encode(const struct stream_group *, uint8_t **state, size_t 
 enum store_rc group_restore(struct stream_group *, slice state, uint64_t last);
 /* Returns the manifest of the stream's tier in a snapshot, or an empty slice. */
 slice group_manifest_of(slice state);
-/* The same for its facts. */
+/* Returns the stream's facts in a snapshot, or an empty slice. */
 slice group_facts_of(slice state);
 
 /* ---- stream_group_policy.c: limits and the time as log entries ---- */
-/* Write the current policy with its term and meta index, or read one and put it in force. */
+/* group_policy_write appends the current policy with its term and meta index. group_policy_read reads such a
+ * record and puts it in force. */
 void group_policy_write(const struct stream_group *, struct byte_buf *);
 enum store_rc group_policy_read(struct stream_group *, struct byte_reader *);
 /* Applies a policy entry. Returns false if it has to be given again in a later turn. */
@@ -164,7 +169,8 @@ void group_propose_policy(struct stream_group *, int64_t now);
 /* Syncs the store and saves a snapshot, which is on disk when this returns. Returns false if that is not
  * possible now. */
 bool group_save(struct stream_group *, int64_t now);
-/* The same in the background: a later turn hands the snapshot to the storage, after the store is durable. */
+/* Like group_save, but without waiting: a later turn hands the snapshot to the storage, after the store is
+ * durable. */
 bool group_draft(struct stream_group *, int64_t now);
 void group_save_when_due(struct stream_group *, int64_t now);
 

@@ -13,11 +13,14 @@
 #define STATE_BYTES   (8u << 20)
 #define SHORT_LOG     (128u << 10)
 #define STATE_EVERY   (120 * NS_PER_SECOND)
-#define STATE_SPREAD  60 /* seconds more, so that not all replicas do it at once */
-#define STATE_RETRY   (15 * NS_PER_SECOND)
-#define STATE_TRIES   5 /* then it is saved though others catch up */
+/* Up to this many seconds are added at random, so that the replicas do not all save at once. */
+#define STATE_SPREAD 60
+#define STATE_RETRY  (15 * NS_PER_SECOND)
+/* After this many failed attempts, a snapshot is forced even while other replicas catch up. */
+#define STATE_TRIES 5
 
-/* The stream is as the log has made it up to some index. */
+/* Returns true if the stream's state corresponds exactly to one log index, so that a snapshot can be
+ * taken. */
 static bool is_between_entries(const struct stream_group *g)
 {
     return g->batch.count == 0 && (g->log.first == NULL || g->log.first->at == 0) &&
@@ -29,7 +32,8 @@ static bool plan_next(struct stream_group *g, enum raft_rc rc, int64_t now)
 {
     uint64_t spread = 0;
     g->link.random(g->link.ctx, &spread, sizeof spread);
-    bool done = rc == RAFT_OK || rc == RAFT_NO_SNAPSHOT; /* that one: it says the same already */
+    /* RAFT_NO_SNAPSHOT means that the saved snapshot is already up to date. */
+    bool done = rc == RAFT_OK || rc == RAFT_NO_SNAPSHOT;
     g->state_at = now + (done ? STATE_EVERY + (int64_t)(spread % STATE_SPREAD) * NS_PER_SECOND : STATE_RETRY);
     g->save_after = done ? STORE_TIME_NONE : now + STATE_RETRY;
     g->unsaved = done ? 0 : g->unsaved + 1;
@@ -76,7 +80,8 @@ bool group_draft(struct stream_group *g, int64_t now)
     return plan_next(g, rc, now);
 }
 
-/* A state with many gaps is large: the log that it replaces is to be no smaller. */
+/* Returns true if a snapshot is due by time or by the log's size. A state with many gaps is large, so the
+ * size counts only once the log is at least as large as the last snapshot. */
 static bool is_due(struct stream_group *g, int64_t now)
 {
     if (g->since_entries == 0)
@@ -95,7 +100,8 @@ void group_save_when_due(struct stream_group *g, int64_t now)
         g->state_at = now + NS_PER_SECOND;
     if (g->stopped)
         return;
-    /* What was refused can not be found out again from the messages: that is saved at once. */
+    /* A changed count of refused messages is saved at once, because it cannot be derived from the stored
+     * messages. */
     bool drafts = g->unsaved == 0;
     if (((g->save_soon && !drafts) || g->saved_failed != g->failed) && now >= g->save_after)
         (void)group_save(g, now);

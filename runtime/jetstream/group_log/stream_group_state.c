@@ -8,10 +8,16 @@
 
 #include <stdlib.h>
 
-enum { HEAD = 2, WITH_SOURCES = 2, NUMBERS = 5 /* between the head and the sources */ };
+enum {
+    HEAD = 2,
+    WITH_SOURCES = 2,
+    NUMBERS = 5 /* The number of varints between the head and the sources. */
+};
 
-#define EXTENSION         SLICE_LIT("$midge")      /* the name of a real source has two blanks */
-#define LAST_TIME         SLICE_LIT("$midge.time") /* its identity is stream_last_time */
+/* This name cannot clash with a real source's, which has two spaces. */
+#define EXTENSION SLICE_LIT("$midge")
+/* The identity field of this pseudo-source holds stream_last_time. */
+#define LAST_TIME         SLICE_LIT("$midge.time")
 #define EXTENSION_VERSION 1
 #define MANIFEST          SLICE_LIT("$midge.tier")
 
@@ -20,7 +26,7 @@ enum { HEAD = 2, WITH_SOURCES = 2, NUMBERS = 5 /* between the head and the sourc
 struct told {
     struct byte_buf list;
     uint64_t count;
-    bool unread_too; /* also sources at position 0 */
+    bool unread_too; /* Sources at position 0 are listed too. */
 };
 
 static void put_source(void *ctx, slice name, uint64_t seq, slice identity)
@@ -65,7 +71,8 @@ static void put_manifest(const struct stream_group *g, struct told *t)
     buf_free(&bytes);
 }
 
-/* Into a state of version 1, which becomes one of version 2. */
+/* Inserts the list of sources into an encoded state of version 1, which makes it version 2. Replaces
+ * *state. */
 static enum store_rc insert(const struct told *t, uint8_t **state, size_t *len)
 {
     slice plain = slice_make(*state, *len);

@@ -9,9 +9,11 @@
 #define CONGESTION_PAUSE (5 * QUEUES_MS)
 
 enum {
-    LISTED_OFFLINE = 64,  /* messages that a ring lists without a reader */
-    LISTED_UNSENT = 1024, /* and with one, beside those that were sent */
-    SEARCHED_MAX = 64,    /* filters by which the store can skip messages unread */
+    LISTED_OFFLINE = 64,  /* The most messages that a queue's ring lists while it has no reader. */
+    LISTED_UNSENT = 1024, /* The most unsent messages that the ring lists while the queue has a reader. */
+    /* The most filters that are passed to the store, which uses them to skip messages without reading
+     * them. */
+    SEARCHED_MAX = 64,
 };
 
 /* ---- the ring ---- */
@@ -39,7 +41,7 @@ static struct queue_item item_of(const struct store_msg *m, bool shared)
                                .shared = shared};
 }
 
-/* Returns false on allocation failure. */
+/* Appends an item to the queue's ring. Returns false on allocation failure. */
 static bool list(struct queue *q, struct queue_item item)
 {
     if (q->listed == q->capacity) {
@@ -91,8 +93,8 @@ static void append(const struct queues *t, struct queue *q, struct queue_item it
 
 /* ---- releasing ---- */
 
-/* Retention asks every queue that matches a message. Many queues release a shared one at about the same
- * time, so those releases are gathered. */
+/* Tells retention that a queue no longer needs a message. Retention then checks every queue that matches it.
+ * Many queues release a shared message at about the same time, so those releases are batched. */
 static void release(struct queues *t, const struct queue_item *item)
 {
     if (!item->shared) {
@@ -123,7 +125,8 @@ void queues_release(struct queues *t)
     buf_free(b);
 }
 
-/* The removal of a message that only this queue held records the progress, so that costs no entry. */
+/* If only this queue held the message, its removal from the stream records the queue's progress, so no entry
+ * has to be written. */
 void queue_pop(struct queues *t, struct queue *q)
 {
     assert(q->listed > 0);
@@ -137,7 +140,8 @@ void queue_pop(struct queues *t, struct queue *q)
         q->reader.sent_bytes -= item.size;
     }
     q->floor = item.seq;
-    if (q->group != NULL && item.seq <= q->group->delivered) /* The consumer's ack releases it. */
+    /* The ack of the group's consumer releases the message. */
+    if (q->group != NULL && item.seq <= q->group->delivered)
         return;
     release(t, &item);
     if (item.shared) {
@@ -164,7 +168,7 @@ void queue_forget(struct queues *t, struct queue *q)
 struct batch {
     struct store_msg messages[QUEUES_BATCH];
     size_t count;
-    uint64_t next; /* where to go on */
+    uint64_t next; /* The sequence at which the next read starts. */
 };
 
 /* Appends a filter that covers the filters from `f` up to `end`: their common tokens, and ">". */
@@ -223,7 +227,7 @@ static enum store_rc read_batch(struct queues *t, const struct queue *q, uint64_
     return rc == STORE_EOF ? STORE_OK : rc;
 }
 
-/* A count may pass a message for the second time. */
+/* Counts a message that a paused filter withholds, but only once, because a recount may pass it again. */
 static void withhold(struct queue *q, const struct store_msg *m)
 {
     if (m->seq <= q->withheld.newest)
@@ -332,7 +336,8 @@ void queue_note_sent_expiries(struct queue *q)
     }
 }
 
-/* An expired message leaves the stream at once, since no position can skip it. */
+/* Adds a message to the queue during a count. An expired message is scheduled for removal from the stream
+ * instead, since a filter's position cannot skip a single message. */
 static void count_message(struct queues *t, struct queue *q, const struct store_msg *m)
 {
     const struct queue_item item = item_of(m, true);
@@ -373,7 +378,8 @@ enum store_rc queue_refill(struct queues *t, struct queue *q)
             if (!list(q, item))
                 return STORE_NO_MEMORY;
             q->rest_from = item.seq + 1;
-            q->rest -= q->rest > 1; /* Only the end of the range proves that none is left. */
+            /* The count stays above 0, because only the end of the range proves that no message is left. */
+            q->rest -= q->rest > 1;
             q->rest_bytes -= item.size < q->rest_bytes ? item.size : q->rest_bytes;
         }
         q->rest_from = b.next;
@@ -442,7 +448,7 @@ static bool deliver(struct queues *t, const struct queue *q, const struct store_
 void queue_probe(struct queues *t, const struct queue *q)
 {
     (void)deliver(t, q, &(struct store_msg){.seq = 0},
-                  q->reader.used.messages); /* The next tick repeats it. */
+                  q->reader.used.messages); /* If the probe is not sent, the next tick repeats it. */
 }
 
 static bool may_send(const struct queues *t, const struct queue_reader *r)

@@ -1,26 +1,32 @@
-/* What bounds the queues: their limits, the expiry of messages, and the room in the store. A queue always
- * drops its oldest messages, because that only moves its position. */
+/* Bounds the queues by their limits, the expiry of messages, and the room in the store. A queue always drops
+ * its oldest messages, because that only moves its position. */
 #include "jetstream/mqtt_queues/queues_private.h"
 
 #include "jetstream/stream/backpressure.h"
 #include <midge/quote.h>
 #include <stdio.h>
 
-#define GROUP_GRACE (2 * QUEUES_TICK) /* in which the members of an idle group can start on a burst */
-#define USAGE_DELAY (5 * QUEUES_TICK) /* until other servers have reported what they freed */
-#define DISK_DELAY  (2 * QUEUES_TICK) /* until the store has deleted its empty files */
+/* The time that the members of an idle shared subscription get to start on a burst before its queue drops
+ * messages. */
+#define GROUP_GRACE (2 * QUEUES_TICK)
+/* The wait until other servers have reported the space that they freed. */
+#define USAGE_DELAY (5 * QUEUES_TICK)
+#define DISK_DELAY  (2 * QUEUES_TICK) /* The wait until the store has deleted its empty files. */
 #define ROUND_PAUSE (2 * QUEUES_MS)
 #define VAIN_PAUSE  (100 * QUEUES_MS)
 
-enum { SENT_MAX = 1 << 22 }; /* messages that a ring lists after one that is not acknowledged */
+enum { SENT_MAX = 1 << 22 }; /* The most sent messages that a ring lists after an unacknowledged one. */
 
-enum { DISK_COPIES = 3 }; /* of a new message: in the Raft log, the journal and the store */
+/* A new message is written this many times: to the Raft log, the journal and the store. */
+enum { DISK_COPIES = 3 };
 
-/* Parts of the storage limit. */
+/* Divisors of the storage limit: 10 stands for a tenth of the limit. */
 enum {
-    NEARLY_FULL = 10, /* With less than this free, offline and slow queues give way. */
-    RESERVE = 50,     /* With less than this free, publishers are refused. */
-    NEGLIGIBLE = 100, /* Neither happens for less than this, since something else has filled the store. */
+    NEARLY_FULL = 10, /* With less than this fraction free, offline and slow queues drop messages. */
+    RESERVE = 50,     /* With less than this fraction free, publishers are refused. */
+    /* If the queues hold less than this fraction, nothing is dropped or refused, since something else has
+     * filled the store. */
+    NEGLIGIBLE = 100,
 };
 
 /* ---- dropping ---- */
@@ -61,16 +67,17 @@ static bool is_offline(const struct queues *t, const struct queue *q)
     return q->reader.link == NULL || t->now - q->reader.progress_at >= QUEUES_STUCK_AFTER;
 }
 
-/* Returns whether the queue drops messages in a store that is nearly full. A reader that is only briefly
- * behind does not, so a burst is refused to its publisher instead of being lost. */
+/* Returns whether the queue drops messages when the store is nearly full, which offline and slow queues do. A
+ * reader that lags only briefly is spared, so a burst is refused to its publisher instead of being lost. */
 static bool gives_way(const struct queues *t, const struct queue *q)
 {
     return is_offline(t, q) ||
            (queue_messages(q) > q->reader.sent && t->now - q->behind_at >= QUEUES_STUCK_AFTER);
 }
 
-/* Returns the number of counted messages that may not count against the limits: those that fit the window
- * and wait only for the credit in bytes, or those that a group may have delivered. */
+/* Returns how many of the queue's messages are exempt from its limits. For a session these are the messages
+ * that fit its window and wait only for byte credit. For a group they are those that its consumer may already
+ * have delivered. */
 static uint64_t exempt(const struct queues *t, const struct queue *q)
 {
     const struct queue_reader *r = &q->reader;
@@ -80,8 +87,8 @@ static uint64_t exempt(const struct queues *t, const struct queue *q)
                                                                       : 0;
 }
 
-/* Returns why the queue must drop a message, or NULL. The `spared` messages are taken to have the average
- * size. */
+/* Returns why the queue must drop a message, or NULL. `spared` messages are exempt from the limits, and are
+ * assumed to have the average size. */
 static const char *exceeded(const struct queues *t, const struct queue *q, uint64_t spared)
 {
     const struct queue_limits *l = &t->term.limits;
@@ -120,7 +127,8 @@ static bool withholds_too_much(const struct queues *t, const struct queue *q)
             (l->bytes > 0 && q->withheld.bytes > l->bytes));
 }
 
-/* Returns whether a message has expired that is neither sent nor the first. */
+/* Returns whether an unsent message has expired behind the front of the queue, where trimming does not reach
+ * it. */
 static bool hides_expired(const struct queues *t, const struct queue *q)
 {
     uint32_t sent = q->reader.sent;
@@ -129,8 +137,9 @@ static bool hides_expired(const struct queues *t, const struct queue *q)
             (sent < q->listed && queue_item_has_expired(t, q, queue_item_at(q, sent))));
 }
 
-/* Moves a group's queue past the messages that its consumer has delivered. A count that has become too vague
- * is repeated if it matters, which costs at most four reads for each delivery. */
+/* Moves a group's queue past the messages that its consumer has delivered. If a limit seems exceeded and over
+ * a quarter of the count may be such messages, the queue counts again. That costs at most four reads for each
+ * delivery. */
 static enum store_rc pass_delivered(struct queues *t, struct queue *q)
 {
     struct queue_group *g = q->group;
@@ -199,7 +208,8 @@ static uint64_t stream_bytes(const struct queues *t)
     return st.bytes;
 }
 
-/* A disk gets space back only in whole files. */
+/* Returns the bytes that are not worth dropping messages for. On a disk that is at least 1 MiB, because space
+ * returns only in whole files. */
 static uint64_t negligible(struct queues_room room)
 {
     enum { DISK_GAIN_MIN = 1 << 20 };
@@ -222,7 +232,8 @@ bool queues_admit(const struct queues *t)
     return room.free >= room.limit / RESERVE || stream_bytes(t) <= negligible(room);
 }
 
-/* Returns the bytes by which the queue exceeds `level`, if it is one that gives way. */
+/* Returns by how many bytes the queue's droppable messages exceed `level`. Withheld messages are always
+ * droppable, and the others only if the queue is offline or slow. */
 static uint64_t above(const struct queues *t, const struct queue *q, uint64_t level)
 {
     uint64_t bytes = q->withheld.bytes + (gives_way(t, q) ? queue_bytes(q) : 0);
@@ -239,8 +250,8 @@ static uint64_t all_above(const struct queues *t, uint64_t level)
     return sum;
 }
 
-/* Returns the bytes of the queues that give way. That is 0 while a larger one that is spared holds most of
- * the stream: the others probably share its messages, so they would drop them in vain. */
+/* Returns the droppable bytes of all queues. The result is 0 while a larger queue that is spared holds most
+ * of the stream: the others probably share its messages, so dropping them would free nothing. */
 static uint64_t yielding_bytes(const struct queues *t)
 {
     uint64_t sum = 0, largest = 0, largest_spared = 0;
@@ -280,8 +291,9 @@ static void start_round(struct queues *t, uint64_t to_free, uint64_t sharing)
     t->term.relief.dropping = true;
 }
 
-/* The stream's size says nothing until the round's removals are applied. An entry that follows them through
- * the log shows when that is. A group has no entry, so the deletion of a queue that does not exist serves. */
+/* Ends a round of drops. The stream's size is outdated until the round's removals are applied, so a queue
+ * entry is written after them, and queues_relieve waits for its sequence. A group has no entry, so the
+ * deletion of a nonexistent queue is written instead. */
 static void end_round(struct queues *t)
 {
     struct queues_relief *r = &t->term.relief;
@@ -297,8 +309,8 @@ static void end_round(struct queues *t)
     r->dropping = false;
 }
 
-/* Returns the bytes that the stream may have. In a store that others have filled, that is half of what is
- * left. */
+/* Returns the bytes that the stream may hold: its usable share less a tenth of the limit, or half of that
+ * share if other streams have nearly filled the store. */
 static uint64_t allowance_of(struct queues_share s)
 {
     uint64_t spare = s.limit / NEARLY_FULL;
@@ -315,20 +327,22 @@ static uint64_t rise(int64_t before, int64_t now)
     return now > before ? (uint64_t)(now - before) : 0;
 }
 
-/* Returns the bytes that the stream keeps because its own account has not taken their room. It may keep its
- * claim, less what the account's other streams have added since. So other accounts, other programs and a
- * lowered limit cost it nothing, and it may grow as far as it could without the growth of other accounts.
+/* Returns the bytes that the stream may keep when the shortage of room is not its own account's doing. That
+ * is its claim (queues_relief.claim), less what the account's other streams have added since. So other
+ * accounts, other programs and a lowered limit cost it nothing, and it may grow as far as it could without
+ * the growth of other accounts.
  *
  * New messages still displace old ones, so that an absent device does not fill the store. That ends when
  * other accounts hold more than they leave to this one: they have filled the store then, and publishers are
- * refused. It also ends in a full store whose limit the claim did not fit: only overdrafts have grown there.
- */
+ * refused. It also ends in a full store whose limit the claim did not fit: only overdrafts have grown
+ * there. */
 static uint64_t kept_from_others(const struct queues *t, struct queues_room room, bool is_remote)
 {
     const struct queues_relief *r = &t->term.relief;
     if (room.foreign > room.own + stream_bytes(t) + room.free)
         return UINT64_MAX;
-    /* `own` alone also rises when the server learns of old bytes, and `growth` when a tier takes new ones. */
+    /* The smaller of the two increases counts. `own` also rises when the server learns of old bytes, and
+     * `growth` also rises for bytes that a tier takes. */
     bool is_comparable = room.quota == r->claimed_in.quota;
     uint64_t added = increase(r->claimed_in.own, room.own), grown = rise(r->claimed_in.growth, room.growth);
     uint64_t here = grown < added ? grown : added,
@@ -341,10 +355,10 @@ static uint64_t kept_from_others(const struct queues *t, struct queues_room room
     return increase(here > there ? here : there, r->claim + increase(r->claimed_in.foreign, room.foreign));
 }
 
-/* Returns the bytes that the stream keeps although the store is nearly full. Whichever streams grow, that is
- * its claim up to half of the limit. A full disk stops every stream and the Raft logs, so it has no such
- * half.
- * `nearer` is the share that leaves it less than `room` does, or NULL. */
+/* Returns the bytes that the stream may keep although the store is nearly full. Whichever streams grow, it
+ * keeps its claim up to half of the limit. That guarantee does not apply to a disk, because a full disk stops
+ * every stream and the Raft logs. `nearer` is another replica's share if that allows less than `room`, and
+ * otherwise NULL. */
 static uint64_t kept_bytes(const struct queues *t, struct queues_room room, const struct queues_share *nearer)
 {
     uint64_t claim = t->term.relief.claim, half = nearer != NULL ? nearer->limit / 2
@@ -355,25 +369,26 @@ static uint64_t kept_bytes(const struct queues *t, struct queues_room room, cons
     return kept > half ? kept : half;
 }
 
-/* Returns whether the stream is only just above what it keeps from others. Logins and subscriptions add a few
- * bytes to records and entries, which must not cost a message. The margin is less than a round frees, so that
- * the claims of successive terms do not creep up. */
+/* Returns whether the stream exceeds kept_from_others by only a small margin. Logins and subscriptions add a
+ * few bytes to session records and queue entries, which must not cost a message. The margin is less than a
+ * round frees, so that the claims of successive leaders do not creep up. */
 static bool is_in_margin(const struct queues *t, struct queues_room room, bool is_remote, uint64_t little)
 {
     return !t->term.limits.give_way_to_all &&
            increase(kept_from_others(t, room, is_remote), stream_bytes(t)) <= little / 2;
 }
 
-/* Publishers go on until the first measurement, and what they add is the account's own growth. The room is
- * noted only then, because the other streams may still be opening. */
+/* The claim is taken now, because what publishers add until the first measurement is the account's own
+ * growth. The room is recorded only at that measurement, because the other streams may still be opening. */
 void queues_begin_claim(struct queues *t)
 {
     t->term.relief.claim = stream_bytes(t);
 }
 
-/* The usage under two kinds of limit cannot be compared, so a change of the kind keeps only the claim. What
- * other accounts add in the last fifth of the store always counts as their growth: otherwise it would be
- * chance whose message has filled it. */
+/* Renews the claim and the recorded room while the stream is within its allowance. Usage under two kinds of
+ * limit cannot be compared, so a change of the kind renews only the room. What other accounts add in the last
+ * fifth of the store always counts as their growth, because otherwise chance would decide whose message has
+ * filled it. */
 static void note_claim(struct queues_relief *r, struct queues_room room, uint64_t bytes)
 {
     bool is_renewed = bytes <= r->allowance || !r->has_claim,
@@ -387,8 +402,9 @@ static void note_claim(struct queues_relief *r, struct queues_room room, uint64_
     r->has_claim = true;
 }
 
-/* Returns the smallest share that dropping messages can make the stream fit. A member with a smaller one, as
- * after its limit was lowered, would be full without the account's growth too. It stops following instead. */
+/* Returns the smallest storage share among the replicas' servers that the stream can be made to fit by
+ * dropping messages. A server with a still smaller share, as after its limit was lowered, would be full even
+ * without the account's growth. Its replica stops following instead. */
 static struct queues_share share_in_reach(const struct queues *t, struct queues_room room, uint64_t bytes)
 {
     const struct queues_relief *r = &t->term.relief;

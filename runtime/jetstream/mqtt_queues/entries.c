@@ -90,7 +90,8 @@ void queues_remove_obsolete(struct queues *t)
         buf_free(&t->term.obsolete);
         t->term.obsolete = rest;
     }
-    if (list.failed || list.len - done > OBSOLETE_MAX * sizeof(uint64_t)) /* The next term finds them. */
+    /* The engine reloads its state, and then finds the obsolete entries again. */
+    if (list.failed || list.len - done > OBSOLETE_MAX * sizeof(uint64_t))
         t->state = QUEUES_STALE;
     buf_free(&list);
 }
@@ -131,7 +132,8 @@ enum store_rc queues_load(struct queues *t)
         enum store_rc rc = store_next(stream_store(t->stream), filter, t->term.loaded + 1, &m, NULL);
         if (rc != STORE_OK)
             return rc == STORE_EOF ? STORE_OK : rc;
-        struct byte_buf copy = {0}; /* load_entry calls the store */
+        /* The message is copied, because load_entry calls the store, which invalidates `m`. */
+        struct byte_buf copy = {0};
         buf_slice(&copy, m.subject);
         buf_slice(&copy, m.data);
         if (copy.failed)

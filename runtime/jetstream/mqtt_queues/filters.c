@@ -83,7 +83,7 @@ struct queue_filter *queue_filter_find(const struct queue *q, const struct queue
 
 /* ---- changes ---- */
 
-/* A position also passes the messages that do not match, so that a later count need not read them. */
+/* The positions also move past messages that do not match, so that a later count need not read them. */
 void queue_settle_positions(const struct queues *t, struct queue *q)
 {
     uint64_t first = q->listed > 0        ? queue_item_at(q, 0)->seq
@@ -109,8 +109,8 @@ void queue_remove_filters(struct queues *t, struct queue *q)
     q->has_paused = false;
 }
 
-/* Returns whether a filter that the queue lacks starts at the position of the spec. A record may have
- * position 0 until its first save after the SUBSCRIBE. */
+/* Returns whether a new filter starts at the position in its spec, and not at the stream's end. A session
+ * record may have position 0 until its first save after the SUBSCRIBE, so a resumed filter's 0 is ignored. */
 static bool takes_position(const struct queue *q, const struct queue_filter_spec *f)
 {
     return f->has_position || (f->resumes && q->deleted && f->position > 0);

@@ -9,7 +9,8 @@
 
 #include "store/format/hash.h"
 
-/* A session names its consumers by its hash, "_" and a token of 22 characters. */
+/* Returns true if the consumer belongs to a shared subscription or to a session. A session names its
+ * consumers by its hash, "_" and a token of 22 characters. */
 static bool is_bounded(slice consumer)
 {
     return slice_starts(consumer, SLICE_LIT(QUEUES_GROUPS)) ||
@@ -17,7 +18,7 @@ static bool is_bounded(slice consumer)
             queue_name_is_valid(slice_first(consumer, QUEUE_NAME)));
 }
 
-/* No session has such a name. */
+/* Returns the name of a consumer's queue. It starts with "_", which no session's name does. */
 static slice name_for(slice consumer, char out[QUEUE_NAME])
 {
     hash_name8(consumer, out);
@@ -36,7 +37,7 @@ void queue_note_level(const struct queues *t, struct queue_group *g)
     g->level_end = stream_visible(t->stream);
 }
 
-/* The next tick tries again after an allocation failure. */
+/* Creates the queue for a consumer. After an allocation failure, the next tick tries again. */
 static void add_group(struct queues *t, slice name, const struct holder_consumer *c)
 {
     struct queue *q = queue_slot(t, name);
@@ -86,7 +87,8 @@ static void set_counting(struct queues *t, struct queue *q, const struct holder_
     buf_free(&b);
 }
 
-/* Acks can remove the messages that are counted but not listed, and the queue then never finds them.
+/* Updates a group's queue with its consumer's progress. Acks can remove the messages that are counted but not
+ * listed, and the queue then never finds them.
  *
  * The queue learns of deliveries late, so new messages can arrive before it has seen the consumer catch up.
  * They begin a new backlog, which has its own time of grace. */
@@ -109,8 +111,8 @@ static void note_deliveries(const struct queues *t, struct queue *q, const struc
     g->deliveries = c->deliveries;
 }
 
-/* A consumer that stands still may just have no messages, so it is left alone longer unless a limit or a full
- * store needs its size. */
+/* A consumer that makes no progress may just have no messages. So its queue starts counting later, unless a
+ * limit or a full store needs its size. */
 void queue_follow_group(struct queues *t, struct queue *q)
 {
     struct queue_group *g = q->group;

@@ -36,7 +36,7 @@ enum store_rc queues_check_limits(const struct queues *t, uint64_t size)
     return exceeded(c, st.msgs + 1, st.bytes + size);
 }
 
-/* ---- reporting what the limits take ---- */
+/* ---- reporting the messages that limits remove ---- */
 
 struct loss {
     struct queues *queues;
@@ -45,7 +45,8 @@ struct loss {
     bool is_counted;
 };
 
-/* A message that was sent is lost only if its client does not acknowledge it. */
+/* Counts a removed message as dropped by the filter's queue. A message that was already sent counts only if
+ * its client does not acknowledge it. */
 static bool count_loss(void *loss, void *filter)
 {
     struct loss *l = loss;
@@ -107,7 +108,8 @@ void queues_log_evictions(struct queues *t)
 static void evict(struct queues *t, uint64_t seq)
 {
     t->term.evicting = seq;
-    if (!t->term.must_audit) /* An audit reads all backlogs, and a stream at its limit evicts all the time. */
+    /* The audit is delayed, because it reads all backlogs, and a stream at its limit evicts all the time. */
+    if (!t->term.must_audit)
         t->term.audit_at = t->now + AUDIT_DELAY;
     t->term.must_audit = true;
     if (!stream_remove_own(t->stream, seq))
@@ -137,7 +139,8 @@ enum store_rc queues_evict(struct queues *t)
             return rc == STORE_EOF ? STORE_OK : rc;
         t->term.oldest = m.seq;
         if (!is_over && m.ts > wall - c->max_age) {
-            if (m.ts < wall - c->max_age + QUEUES_TICK) /* The tick comes before a later time. */
+            /* A later expiry needs no timer, because the next tick comes first. */
+            if (m.ts < wall - c->max_age + QUEUES_TICK)
                 t->term.evict_at = t->now + (m.ts - (wall - c->max_age));
             return STORE_OK;
         }

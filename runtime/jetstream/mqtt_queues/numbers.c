@@ -7,9 +7,9 @@
 enum { PUBLISHERS_MAX = 1 << 20 };
 
 struct publisher {
-    struct table_link link; /* first; its hash is the whole key */
+    struct table_link link; /* Must be the first member. Its hash is the whole key. */
     uint32_t last;
-    bool is_active; /* since the last sweep */
+    bool is_active; /* The publisher has written since the last sweep. */
 };
 
 static bool keep_active(void *ctx, struct table_link *link)

@@ -12,7 +12,8 @@
 
 enum queue_number { QUEUE_NUMBER_REPEATED, QUEUE_NUMBER_NEXT, QUEUE_NUMBER_OTHER };
 
-/* Compares a write with the last one of its publisher. That of an unknown publisher is OTHER. */
+/* Compares a write's number with the last one of its publisher. An unknown publisher gives
+ * QUEUE_NUMBER_OTHER. */
 enum queue_number queue_numbers_check(const struct table *, const struct queue_order *);
 /* Makes the write the last one of its publisher. */
 void queue_numbers_note(struct table *, const struct queue_order *);

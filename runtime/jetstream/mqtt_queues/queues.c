@@ -3,9 +3,11 @@
 #include "store/format/hash.h"
 #include <stdio.h>
 
-#define FLUSH_TIMEOUT (200 * QUEUES_MS)  /* for which other queues' work may delay the reply to a flush */
-#define REOPEN_DELAY  (3 * QUEUES_TICK)  /* until connected sessions have found a new leader */
-#define RESTORE_WAIT  (30 * QUEUES_TICK) /* for the queues whose entries are damaged */
+/* The longest time for which other queues' work may delay the reply to a flush. */
+#define FLUSH_TIMEOUT (200 * QUEUES_MS)
+#define REOPEN_DELAY  (3 * QUEUES_TICK) /* The time that connected sessions get to find a new leader. */
+/* The time that sessions get to restore the queues whose entries were lost to damage. */
+#define RESTORE_WAIT  (30 * QUEUES_TICK)
 #define WARN_INTERVAL (60 * QUEUES_TICK)
 
 enum { TURN_BUDGET = 4096, LOG_LINES_PER_TICK = 10 };
@@ -69,7 +71,8 @@ static void end_term(struct queues *t)
         free(q->ring);
         free(q->group);
     }
-    t->kept_blindly |= t->term.queues.count > 0; /* Their last releases are lost. */
+    /* The queues' latest releases are discarded, so retention must check the stream again. */
+    t->kept_blindly |= t->term.queues.count > 0;
     table_free_items(&t->term.publishers);
     table_free_items(&t->term.queues);
     table_free_items(&t->term.links);
@@ -78,7 +81,8 @@ static void end_term(struct queues *t)
     queues_free_replies(&t->term.flushes);
     buf_free(&t->term.obsolete);
     buf_free(&t->term.released);
-    if (t->state == QUEUES_STALE && t->term.oldest != 0) /* The disk may refuse the removals. */
+    /* The next evictions are delayed, because the disk may be refusing the removals. */
+    if (t->state == QUEUES_STALE && t->term.oldest != 0)
         t->evicts_from = t->now + QUEUES_TICK;
     t->term = (struct queues_term){
         .queues = {.seed = t->seed}, .links = {.seed = t->seed}, .publishers = {.seed = t->seed}};
@@ -111,7 +115,8 @@ static bool lets_go(void *message, void *filter)
     return f->queue->group != NULL || !queue_filter_holds(f, m->seq, m->subject);
 }
 
-/* A server that has not read the entries keeps everything. */
+/* Returns true if a queue holds the message. A server that has not read the queue entries keeps every
+ * message, unless the stream has no entries. */
 static bool needs(struct stream_holder *h, uint64_t seq, slice subject)
 {
     struct queues *t = of_holder(h);
@@ -141,7 +146,8 @@ static void on_stored(struct stream_holder *h, uint64_t seq, slice subject)
     if (t->state != QUEUES_SERVING)
         return;
     struct queue *q = queue_of_entry(t, subject);
-    if (q == NULL || q->writing == 0) { /* It was submitted before the memory was last discarded. */
+    /* The entry was submitted before the engine last discarded its state. */
+    if (q == NULL || q->writing == 0) {
         t->state = QUEUES_STALE;
         return;
     }
@@ -244,7 +250,8 @@ static void visit(struct queues *t, struct queue *q, unsigned *lines)
         queue_wake(t, q);
 }
 
-/* A server that is known to be older is named at once. One that is not known at all gets a minute. */
+/* Warns if a server of the cluster does not support queues. A server that is known to be older is named at
+ * once. For a server whose support is unknown, the warning waits a minute. */
 static void warn_of_older_servers(struct queues *t)
 {
     enum { NAME_MAX_SHOWN = 100 };
@@ -294,7 +301,8 @@ static enum store_rc serve_queue(struct queues *t, struct queue *q)
 {
     if (q->group != NULL)
         queue_follow_group(t, q);
-    else if (q->entry == 0 && q->dirty && q->writing == 0) /* Its entry was deleted. */
+    /* The queue's entry was removed from the stream, and is written again. */
+    else if (q->entry == 0 && q->dirty && q->writing == 0)
         queue_write(t, q);
     enum store_rc rc = queue_count(t, q);
     if (rc == STORE_OK)
@@ -377,7 +385,8 @@ static int64_t serve(struct queues *t, struct queue_limits limits)
     t->budget = TURN_BUDGET;
     if (term->spares_until != 0 && (!term->incomplete || t->now >= term->spares_until)) {
         term->spares_until = 0;
-        term->relief.next_at = t->now + REOPEN_DELAY; /* Retention goes first. */
+        /* Retention gets time to free space before queues drop messages. */
+        term->relief.next_at = t->now + REOPEN_DELAY;
         repeat_retention(t);
     }
     if (indexing == STORE_OK && term->spares_until == 0)
@@ -388,13 +397,15 @@ static int64_t serve(struct queues *t, struct queue_limits limits)
     if (t->now >= term->release_at)
         queues_release(t);
     queues_remove_obsolete(t);
-    if (t->state != QUEUES_SERVING) /* The next term would probably fail in the same way. */
+    /* Reloading is delayed, because it would probably fail in the same way at once. */
+    if (t->state != QUEUES_SERVING)
         return t->load_at = t->now + QUEUES_TICK;
     return evicting == STORE_MORE || indexing == STORE_MORE || serving == STORE_MORE ? STREAM_NOW
                                                                                      : next_turn(t);
 }
 
-/* A follower sees entries go all the time, so it searches for the remaining ones only now and then. */
+/* The turn of a follower. Entries are removed all the time, so it checks only every ten ticks whether any
+ * remain. Returns when the next turn is due. */
 static int64_t follow(struct queues *t)
 {
     if (t->must_look && t->now >= t->term.tick_at) {
@@ -404,7 +415,8 @@ static int64_t follow(struct queues *t)
     return t->must_look ? t->term.tick_at : STORE_TIME_NONE;
 }
 
-/* The stream may have been deleted or served by a Go server, or release 0.3.0 may have applied its limits. */
+/* Returns true if entries of existing queues may be missing. The stream may have been deleted or served by a
+ * Go server, or release 0.3.0 may have applied the stream's limits to the entries. */
 static bool may_lack_entries(const struct queues *t)
 {
     const struct stream_config *c = stream_config(t->stream);

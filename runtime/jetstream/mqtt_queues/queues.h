@@ -7,7 +7,9 @@
  * wire.h the requests.
  *
  * This is an engine without I/O. Owner thread: the stream's. `now` is the monotonic clock in ns. After an
- * allocation failure or a lost write the engine reads its state from the stream again. */
+ * allocation failure or a lost write the engine reads its state from the stream again.
+ *
+ * Tests: test_mqtt_backlogs, test_mqtt_quotas, test_mqtt_sim */
 #ifndef JETSTREAM_QUEUES_H
 #define JETSTREAM_QUEUES_H
 
@@ -15,10 +17,11 @@
 
 struct queues;
 
-/* What may wait in one queue without having been sent; 0: any amount. */
+/* The limits on a queue's unsent messages. 0 means no limit. */
 struct queue_limits {
     uint64_t messages, bytes;
-    /* In a store that is nearly full, the queues also drop messages for what their account has not stored. */
+    /* In a store that is nearly full, the queues also drop messages to make room for data that their own
+     * account has not stored. */
     bool give_way_to_all;
 };
 
@@ -43,7 +46,7 @@ struct queues_share {
 struct queues_sink {
     void *ctx;
     void (*reply)(void *ctx, slice to, slice data);
-    /* Sends a delivery. Returns false, and sends nothing, if the way to the inbox is congested. */
+    /* Sends a delivery. Returns false, and sends nothing, if the connection to the inbox is congested. */
     bool (*deliver)(void *ctx, slice inbox, const struct stream_message *);
     struct queues_room (*room)(void *ctx);
     /* Returns the smallest share with at least so many usable bytes among the servers of the replicas. */
@@ -72,8 +75,8 @@ const char *queues_address(const struct queues *);
 /* Serves a request on the leader. Returns false while the entries are being read; the caller then offers it
  * again after a turn. A turn must follow in any case. */
 bool queues_request(struct queues *, const struct stream_message *, int64_t now);
-/* Gives a message to stream_publish, unless it is out of its publisher's order, is a repeat, or has to wait
- * for room. Returns like queues_request. */
+/* Passes a message to stream_publish, unless it is out of its publisher's order, is a repeat, or has to wait
+ * for room. Returns false if the caller must offer it again after a turn. */
 bool queues_publish(struct queues *, const struct stream_publish *, int64_t now);
 /* Calls the sink's `wants` for every filter. Returns false if the entries have not been read. */
 bool queues_report_filters(const struct queues *);

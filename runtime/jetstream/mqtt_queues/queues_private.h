@@ -24,20 +24,22 @@
 
 #define QUEUES_MS   INT64_C(1000000)
 #define QUEUES_TICK (1000 * QUEUES_MS)
-/* A reader or group gives way in a full store if it makes no progress for so long, or is behind for so long.
- */
-#define QUEUES_STUCK_AFTER  (30 * QUEUES_TICK)
-#define QUEUES_LOG_INTERVAL (60 * QUEUES_TICK) /* between two reports of the same loss */
+/* A reader or group that makes no progress, or lags, for this long loses messages when the store is nearly
+ * full. */
+#define QUEUES_STUCK_AFTER (30 * QUEUES_TICK)
+/* The shortest time between two log lines about the same loss. */
+#define QUEUES_LOG_INTERVAL (60 * QUEUES_TICK)
 
 enum {
-    QUEUES_BATCH = 64,           /* messages of one read from the store */
+    QUEUES_BATCH = 64,           /* The most messages of one read from the store. */
     QUEUES_RECORD_OVERHEAD = 34, /* bytes of a stored message beside its subject and contents */
-    QUEUE_FEW_FILTERS = 8,       /* up to this many are tried one by one */
+    /* A queue with up to this many filters matches them one by one, without the index. */
+    QUEUE_FEW_FILTERS = 8,
 };
 
 struct queue_filter {
     struct queue *queue;
-    slice subject; /* with QUEUES_TOPICS */
+    slice subject; /* The filter's subject, including the prefix QUEUES_TOPICS. */
     uint64_t position;
     bool parent, paused, restricted;
 };
@@ -46,68 +48,75 @@ struct queue_filter {
 struct queue_item {
     uint64_t seq;
     uint32_t expires;    /* in seconds of Unix time; 0: never */
-    uint32_t size : 31;  /* in the store */
-    uint32_t shared : 1; /* it may stay in the stream after this queue has released it */
+    uint32_t size : 31;  /* The message's size in the store. */
+    uint32_t shared : 1; /* The message may stay in the stream after this queue has released it. */
 };
 
 /* A server that has sessions connected. */
 struct queue_link {
-    struct table_item item; /* first; by inbox */
-    uint64_t id;            /* a server that sees a new one opens its queues again */
+    struct table_item item; /* Must be the first member. The table's key is the inbox. */
+    uint64_t id;            /* Identifies this link. A server that sees a new ID opens its queues again. */
     int64_t heard_at, congested_until;
     uint8_t inbox[QUEUE_INBOX_MAX];
 };
 
 /* The connected session of a queue. */
 struct queue_reader {
-    struct queue_link *link; /* NULL: there is none */
+    struct queue_link *link; /* The session's server, or NULL if no session is connected. */
     uint64_t ticket;
     struct queue_credit credit, used;
     int64_t heard_at;
-    int64_t progress_at; /* when it last acknowledged a message, or had none to acknowledge */
-    bool answered;       /* the session has been sent its ticket */
-    uint32_t sent;       /* items at the front of the ring */
+    /* The time at which the reader last acknowledged a message, or had none to acknowledge. */
+    int64_t progress_at;
+    bool answered; /* the session has been sent its ticket */
+    uint32_t sent; /* The number of items at the front of the ring that were sent. */
     uint64_t sent_bytes;
     uint64_t sent_before; /* the queue's `newest_sent` when this ticket began */
-    /* Messages that a limit took after they were sent count as dropped unless the last is acknowledged. */
+    /* The number of messages that a limit has removed after they were sent, and the last one's sequence. They
+     * count as dropped unless that last one is acknowledged. */
     uint64_t in_doubt, last_in_doubt;
 };
 
 /* The consumer of a shared subscription, or of a session without a queue. */
 struct queue_group {
-    uint64_t delivered, dropped_through; /* sequences of the stream */
-    uint64_t deliveries;                 /* as in struct holder_consumer */
-    uint64_t newest;                     /* the queue's newest message when `delivered` was last read */
-    int64_t moved_at;                    /* when `delivered` last changed */
+    /* The stream sequences up to which the consumer has delivered, and up to which the queue has dropped. */
+    uint64_t delivered, dropped_through;
+    /* The consumer's count of deliveries, as in struct holder_consumer. */
+    uint64_t deliveries;
+    uint64_t newest;  /* the queue's newest message when `delivered` was last read */
+    int64_t moved_at; /* when `delivered` last changed */
     /* When the consumer was last seen to keep up, and the stream's last sequence then. */
     int64_t level_at;
     uint64_t level_end;
     /* The queue's `rest` may include up to so many messages that the consumer has delivered since. */
     uint64_t overcounted;
     size_t consumer_len;
-    uint8_t consumer[]; /* its name */
+    uint8_t consumer[]; /* The consumer's name. */
 };
 
 struct queue {
-    struct table_item item;       /* first; by name */
-    struct queue_filter *filters; /* sorted; one block with their subjects, `label` and `rules` */
+    struct table_item item; /* Must be the first member. The table's key is the name. */
+    /* The filters, sorted. One allocation holds them, their subjects, `label` and `rules`. */
+    struct queue_filter *filters;
     slice label, rules;
     struct queue_group *group; /* NULL: the queue is that of a session */
     uint64_t session, fence;
-    uint64_t floor; /* raises the position of every filter that is not paused */
+    uint64_t floor; /* A lower bound for the position of every filter that is not paused. */
     uint32_t filter_count;
 
     /* The oldest messages are listed in the ring. The rest are only counted, and found in the store later. */
     uint32_t head, listed, capacity;
     struct queue_item *ring;
     uint64_t listed_bytes, rest, rest_bytes, rest_from;
-    uint64_t count_from; /* the queue counts by itself from here, until it is level with `indexed`; or 0 */
+    /* The next sequence of a running count of this queue's messages, which ends at the term's `indexed`. It
+     * is 0 if no count is running. */
+    uint64_t count_from;
     uint64_t newest, newest_sent;
-    int64_t behind_at; /* since when it has had messages that are not sent */
+    int64_t behind_at; /* The time since which the queue has had unsent messages. */
     /* The latest expiry of its messages, and the earliest of those that expire before an older message. */
     uint32_t last_expiry, early_expiry;
-    /* The messages that its paused filters hold. They have limits of their own, so that they displace no
-     * others. */
+    /* The messages that the queue's paused filters hold. The limits apply to them separately, so that they
+     * displace no other messages. */
     struct {
         uint64_t messages, bytes, newest;
     } withheld;
@@ -116,15 +125,16 @@ struct queue {
     uint64_t entry;      /* the sequence of its stored entry; 0: none */
     uint64_t written;    /* the sequence that its latest write has or will get */
     uint32_t writing;    /* writes that the stream has not stored yet */
-    uint32_t entry_size; /* in the store */
+    uint32_t entry_size; /* The size of the queue's entry in the store. */
     bool dirty;          /* the entry is out of date */
-    bool deleted;        /* it remains only until its writes are stored */
-    bool ready;          /* it is in the list `ready` or `congested` */
+    bool deleted;        /* The queue is deleted, and stays in memory only until its writes are stored. */
+    bool ready;          /* The queue is in the term's list `ready` or `congested`. */
     bool has_paused;
-    bool is_pruning; /* a limit has started its count, so messages expire even if they were sent before */
+    /* A limit has started the running count, so messages expire even if they were sent before. */
+    bool is_pruning;
 
-    uint64_t excess;    /* bytes that it must give up because the store is nearly full */
-    uint64_t last_lost; /* the last of its messages that the stream's limits have taken */
+    uint64_t excess;    /* The bytes that the queue must drop because the store is nearly full. */
+    uint64_t last_lost; /* The last of the queue's messages that a limit of the stream has removed. */
     uint64_t dropped, logged;
     int64_t log_at;
     const char *drop_reason;
@@ -145,22 +155,27 @@ struct queue_replies {
 
 enum queues_state {
     QUEUES_IDLE,    /* This server does not lead, or has yet to start. */
-    QUEUES_LOADING, /* It reads the entries. */
+    QUEUES_LOADING, /* The engine is reading the queue entries from the stream. */
     QUEUES_SERVING,
-    QUEUES_STALE, /* The next turn discards the memory. */
+    QUEUES_STALE, /* The state in memory may be wrong, and the next turn discards it. */
 };
 
-/* What the leader derives from the stream. */
+/* The state that the leader derives from the stream. It lasts for one "term": until leadership ends or the
+ * state becomes stale. */
 struct queues_term {
     struct table queues, links, publishers;
     struct filter_index *filters;
-    size_t count, groups;               /* the queues of sessions and of groups that are not deleted */
-    uint64_t dropped;                   /* by those */
-    uint64_t loaded;                    /* the entries up to this sequence have been read */
-    uint64_t indexed;                   /* the messages up to this sequence have been given to their queues */
-    uint64_t orphans_through;           /* a message up to here may have lost its queue before that */
-    struct queue_list ready, congested; /* that have work, and that wait for their link */
-    struct queue *watched;              /* that the tick visits */
+    /* The numbers of session queues and of group queues, without deleted ones. */
+    size_t count, groups;
+    uint64_t dropped; /* The messages that the existing queues have dropped. */
+    uint64_t loaded;  /* the entries up to this sequence have been read */
+    uint64_t indexed; /* the messages up to this sequence have been given to their queues */
+    /* A message up to this sequence may have lost its queue before it was indexed, so indexing releases
+     * it. */
+    uint64_t orphans_through;
+    /* The queues that have work, and the queues that wait for a congested link. */
+    struct queue_list ready, congested;
+    struct queue *watched; /* The queues that the next tick visits. */
     struct queue_replies replies, flushes;
     struct byte_buf obsolete; /* sequences of entries and expired messages to remove */
     struct byte_buf released; /* sequences of shared messages that retention has yet to check */
@@ -168,22 +183,27 @@ struct queues_term {
     int64_t tick_at, release_at, retry_at, audit_at, warn_at, warn_of_rules_at, forget_at;
     uint64_t entries, entry_bytes; /* the entries in the stream; the sum of the queues' `entry_size` */
     uint64_t oldest;               /* no message of a topic has a lower sequence */
-    uint64_t evicting; /* the last message that the stream's limits have taken, until it has left; or 0 */
-    int64_t evict_at;  /* when max_age takes the next message; 0: never */
-    /* The messages that the stream's limits have taken from consumers, and that the log has yet to report. */
+    uint64_t evicting; /* The last message whose removal by the stream's limits is not applied yet, or 0. */
+    /* The time at which max_age removes the next message, if that needs a timer; otherwise 0. */
+    int64_t evict_at;
+    /* The number of messages that the stream's limits have removed although consumers needed them, and that
+     * are not logged yet. */
     uint64_t taken_from_consumers;
-    uint64_t evicted; /* the last message that they have removed; its loss is counted */
+    /* The last message that the stream's limits have removed. Its loss is already counted. */
+    uint64_t evicted;
     int64_t log_evictions_at;
     bool has_named_older;   /* the log has named a server that does not know queues */
     bool must_audit;        /* there was a bulk removal */
-    bool must_find_entries; /* ... which may have taken entries */
-    int64_t spares_until; /* Until then retention keeps everything, because damage may have taken an entry; 0:
-                             not. */
-    bool incomplete;      /* The replies to pings ask for queues to be restored from the session records. */
+    bool must_find_entries; /* A bulk removal may have removed queue entries. */
+    /* Until this time retention keeps every message, because damage may have destroyed a queue's entry.
+     * Otherwise 0. */
+    int64_t spares_until;
+    bool incomplete; /* The replies to pings ask for queues to be restored from the session records. */
     struct queues_relief {
         uint64_t allowance; /* the bytes that the stream may have */
-        uint64_t claim;     /* its size when it was last within the allowance, or when the term began */
-        struct queues_room claimed_in; /* the room at that time */
+        /* The stream's size when it was last within the allowance, or when the term began. */
+        uint64_t claim;
+        struct queues_room claimed_in; /* The room in the store at the time of the claim. */
         bool has_claim;
         int64_t measure_at, next_at;
         bool dropping;
@@ -201,22 +221,26 @@ struct queue_tombstone {
 enum { QUEUE_TOMBSTONES = 1024 };
 
 struct queues {
-    struct stream_holder holder; /* first */
+    struct stream_holder holder; /* Must be the first member. */
     struct stream *stream;
     struct queues_sink sink;
     enum queues_state state;
-    int64_t load_at;             /* no term begins before this time */
-    bool has_entries, must_look; /* the stream may have entries; that is to be checked */
-    bool has_warned_of_retries;  /* the log has reported messages that nothing would retry */
-    bool kept_blindly;           /* retention has asked about a message while the entries were not read */
+    int64_t load_at; /* no term begins before this time */
+    /* `has_entries` says that the stream may have queue entries, and `must_look` that this has to be
+     * checked. */
+    bool has_entries, must_look;
+    bool has_warned_of_retries; /* the log has reported messages that nothing would retry */
+    /* Retention may have kept messages because the queues were not loaded, and must check the stream
+     * again. */
+    bool kept_blindly;
     slice domain;
     uint32_t store;
     uint64_t seed, last_id;
     int64_t now, evicts_from;
-    int64_t budget; /* what is left of this turn, in messages */
+    int64_t budget; /* The work that is left for this turn, in messages. */
     struct queues_term term;
-    struct queue_tombstone
-        tombstones[QUEUE_TOMBSTONES]; /* by the hash of the name; a collision replaces one */
+    /* Indexed by the hash of the queue's name. A collision replaces the older tombstone. */
+    struct queue_tombstone tombstones[QUEUE_TOMBSTONES];
     char address[sizeof QUEUES_ADDRESS + QUEUE_NAME];
 };
 
@@ -248,13 +272,13 @@ static inline struct queue_item *queue_item_at(const struct queue *q, uint32_t i
 
 /* Returns the queue with this name, or NULL if there is none or it is deleted. */
 struct queue *queue_find(const struct queues *, slice name);
-/* Returns the queue with this name. One that is new is marked as deleted. NULL: allocation failure. */
+/* Returns the queue with this name, or creates it marked as deleted. Returns NULL on allocation failure. */
 struct queue *queue_slot(struct queues *, slice name);
 /* Empties the queue and marks it as deleted, in memory. */
 void queue_clear(struct queues *, struct queue *);
-/* Gives the queue work in this turn or the next. */
+/* Schedules the queue to be served in this turn or the next. */
 void queue_wake(struct queues *, struct queue *);
-/* Has the next tick visit the queue. */
+/* Schedules a visit of the queue by the next tick. */
 void queue_watch(struct queues *, struct queue *);
 
 /* ---- filters.c ---- */
@@ -302,12 +326,12 @@ void queue_pop(struct queues *, struct queue *);
 /* Moves the paused filters past their oldest messages while `must_drop` says so. */
 enum store_rc queue_drop_withheld(struct queues *, struct queue *,
                                   bool (*must_drop)(const struct queues *, const struct queue *));
-/* Has retention check all the queue's messages, and forgets them. Call it before filters are removed. */
+/* Makes retention check all the queue's messages, and empties the queue's ring and counts. Call it before
+ * filters are removed. */
 void queue_forget(struct queues *, struct queue *);
-/* Starts to count the messages of a queue that has forgotten them. */
+/* Starts to count the messages of a queue again after queue_forget. */
 void queue_recount(struct queues *, struct queue *);
-/* Starts to count the messages that are not sent again, without those that have expired or left the stream.
- */
+/* Starts a new count of the unsent messages, which leaves out those that have expired or left the stream. */
 void queue_recount_unsent(struct queues *, struct queue *);
 /* Lets the sent messages expire before a limit drops others. Call it before the reader ends. */
 void queue_note_sent_expiries(struct queue *);
@@ -329,7 +353,8 @@ void queues_begin_claim(struct queues *);
 void queues_relieve(struct queues *);
 /* Returns whether the store is, or is about to be, nearly full. */
 bool queues_need_room_soon(const struct queues *);
-/* Returns whether the store lacks the room for so many bytes, and offline queues are about to give way. */
+/* Returns whether a write of this size should wait, because the store lacks room and offline queues may be
+ * about to drop messages. */
 bool queues_make_room(struct queues *, uint64_t bytes);
 
 /* ---- limits.c ---- */
@@ -338,7 +363,8 @@ bool queues_make_room(struct queues *, uint64_t bytes);
 enum store_rc queues_evict(struct queues *);
 /* Counts a message that has left the stream as dropped, if a limit has taken it from its holders. */
 void queues_note_removal(struct queues *, uint64_t seq, slice subject);
-/* Logs what those limits have taken from consumers, if that is due. Queues log their own losses. */
+/* Logs how many messages the stream's limits have removed from consumers, if a log line is due. Queues log
+ * their own losses. */
 void queues_log_evictions(struct queues *);
 /* Returns the limit of a stream with discard new that a message of this size would exceed, or STORE_OK. */
 enum store_rc queues_check_limits(const struct queues *, uint64_t size);
@@ -364,12 +390,14 @@ bool queues_group_dropped(const struct queues *, slice consumer, uint64_t seq);
 void queues_refuse(struct queues *, slice to, unsigned code, const char *why);
 /* Sends the PubAck of a repeated write, after all that has been submitted is durable. */
 void queues_confirm_repeat(struct queues *, slice to);
-/* Sends the replies of the list that wait for no sequence after `through`, and came until `until`. */
+/* Sends the replies of the list that wait for no sequence after `through`, and were queued no later than
+ * `until`. */
 void queues_send_replies(struct queues *, struct queue_replies *, uint64_t through, int64_t until);
 void queues_free_replies(struct queue_replies *);
 /* Forgets the servers that have been silent for too long, and their readers. */
 void queues_expire_links(struct queues *);
-/* Tells the servers that this one no longer leads, so that they look for the next leader at once. */
+/* Notifies the linked servers that this server no longer leads, so that they look for the next leader at
+ * once. */
 void queues_notify_links(struct queues *);
 
 #endif

@@ -15,7 +15,7 @@ struct queue_reply {
     struct queue_reply *next;
     uint64_t awaited;
     int64_t came;
-    uint64_t ticket; /* that the reply gives to the reader of the queue `name`; 0: none */
+    uint64_t ticket; /* The ticket that this reply gives to the reader of the queue `name`, or 0. */
     slice name, to, data;
     uint8_t bytes[];
 };
@@ -119,7 +119,8 @@ void queues_free_replies(struct queue_replies *list)
 
 /* ---- links and readers ---- */
 
-/* Returns the link of a valid inbox, or NULL if there is no room for another. */
+/* Notes that the server with this valid inbox is alive, and returns its link, which is created if necessary.
+ * Returns NULL if there is no room for another link. */
 static struct queue_link *hear_from(struct queues *t, slice inbox)
 {
     struct queue_link *l = table_get(&t->term.links, inbox);
@@ -197,10 +198,11 @@ static void note_deletion(struct queues *t, slice name, uint64_t fence)
     memcpy(slot->name, slice_ptr(name), QUEUE_NAME);
 }
 
-/* Returns whether the request's record is no newer than the queue's deletion. Its server has then lost the
- * session, and no record would name the queue that it creates. The next higher fence passes, because a server
- * that can still save has the session, and $MQTT_sess has begun again. A restore has fence 0, and checks the
- * record itself. */
+/* Returns true if the session record behind an open request is no newer than the queue's deletion. The
+ * requesting server has then lost the session, and no record would name the queue that it creates. The
+ * tombstone takes over the request's fence, so the next higher fence is accepted: a server that can still
+ * save the record does have the session, and the sequences of $MQTT_sess must have restarted. A restore has
+ * fence 0, and checks the record itself. */
 static bool precedes_deletion(struct queues *t, const struct queue_spec *spec)
 {
     struct queue_tombstone *slot = tombstone_slot(t, spec->name);
@@ -250,7 +252,7 @@ static void open_queue(struct queues *t, const struct queue_spec *spec, slice to
     }
     if (creates)
         queue_clear(t, q);
-    /* A session that opens its queue again has not thereby made progress. */
+    /* Reopening a queue from the same server does not count as progress. */
     int64_t progress_at = q->reader.link != NULL && q->reader.link == link ? q->reader.progress_at : t->now;
     end_reader(t, q);
     if (queue_configure(t, q, spec))
@@ -368,7 +370,8 @@ static void on_ping(struct queues *t, const struct stream_message *m)
     reply_now(t, m->reply, &b);
 }
 
-/* The link id shows that the whole pass has spoken to this leader. */
+/* Handles the report that a restore pass has given every session record its queue. The link ID proves that
+ * the whole pass was made with this leader. */
 static void on_whole(struct queues *t, const struct stream_message *m)
 {
     struct byte_reader r = byte_reader_of(m->data);

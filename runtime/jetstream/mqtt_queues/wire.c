@@ -141,7 +141,7 @@ bool queue_ack_read(slice bytes, struct queue_ack *a)
     return !r.bad;
 }
 
-/* Each letter from "a" to "p" holds four bits. */
+/* The token uses the letters "a" to "p", each of which encodes four bits. */
 slice queue_order_write(const struct queue_order *o, uint8_t out[QUEUE_ORDER_TEXT])
 {
     const uint64_t words[] = {o->publisher, (uint64_t)o->store << 32 | o->number,
@@ -151,7 +151,10 @@ slice queue_order_write(const struct queue_order *o, uint8_t out[QUEUE_ORDER_TEX
     return slice_make(out, QUEUE_ORDER_TEXT);
 }
 
-enum { KIND = sizeof ".MS." - 1, TAIL = KIND + QUEUE_ORDER_TEXT + 23 /* the last token and its dot */ };
+enum {
+    KIND = sizeof ".MS." - 1,
+    TAIL = KIND + QUEUE_ORDER_TEXT + 23 /* The 23 bytes are the subject's last token and its dot. */
+};
 
 bool queue_order_read(slice reply, struct queue_order *o)
 {

@@ -27,16 +27,17 @@
 #include "store/format/bytes.h"
 
 #define QUEUES_STREAM  "$MQTT_msgs"
-#define QUEUES_ADDRESS "$MQTT.queues." /* and the hash of the domain */
-#define QUEUES_INBOX   "$MQTT.sub."    /* and a token */
-#define QUEUES_TOPICS  "$MQTT.msgs."   /* and the subject of a topic */
-#define QUEUES_ENTRIES "$MQTT.queue."  /* and a queue's name */
-#define QUEUES_GROUPS  "$MQTT_share_"  /* begins the name of a shared subscription's consumer */
+#define QUEUES_ADDRESS "$MQTT.queues." /* The hash of the domain follows this prefix. */
+#define QUEUES_INBOX   "$MQTT.sub."    /* A token follows this prefix. */
+#define QUEUES_TOPICS  "$MQTT.msgs."   /* The subject of a topic follows this prefix. */
+#define QUEUES_ENTRIES "$MQTT.queue."  /* A queue's name follows this prefix. */
+#define QUEUES_GROUPS  "$MQTT_share_"  /* The prefix of the name of a shared subscription's consumer. */
 
 enum {
     QUEUE_RULES_MAX = 65536, /* bytes */
-    QUEUE_NAME = 8,          /* letters and digits of a name: the hash of the client id */
-    QUEUE_LABEL_MAX = 200,   /* bytes of the client id that the log shows */
+    /* The length of a queue's name, which is the hash of the client ID in letters and digits. */
+    QUEUE_NAME = 8,
+    QUEUE_LABEL_MAX = 200, /* bytes of the client id that the log shows */
     QUEUE_INBOX_MAX = 64,
     QUEUE_ORDER_TEXT = 33,
     QUEUE_UNAVAILABLE = 10008, /* error: the request may succeed later */
@@ -52,25 +53,26 @@ struct queue_credit {
 
 struct queue_filter_spec {
     slice subject;     /* without QUEUES_TOPICS */
-    bool parent;       /* it stands for the parent of a filter that ends in "#" */
-    bool paused;       /* it keeps its messages and delivers none */
-    bool has_position; /* otherwise a filter that the queue lacks starts at the stream's end */
-    bool resumes;      /* the position counts only if the whole queue was lost */
-    bool restricted;   /* it holds only the messages that the queue's rules admit */
-    bool inherits;     /* if filters are removed, it moves back to the positions of those that overlap it */
+    bool parent;       /* The filter stands for the parent level of an MQTT filter that ends in "#". */
+    bool paused;       /* The filter keeps its messages and delivers none. */
+    bool has_position; /* `position` is valid. Without it, a new filter starts at the stream's end. */
+    bool resumes;      /* `position` applies only if the whole queue was lost. */
+    bool restricted;   /* The filter holds only the messages that the queue's rules admit. */
+    /* If other filters are removed, this one moves back to the lowest position of those that overlap it. */
+    bool inherits;
     uint64_t position;
 };
 
 /* The body of `open`, and of a stored entry. */
 struct queue_spec {
     slice name, label;
-    uint64_t session; /* tells the sessions of one client id apart */
+    uint64_t session; /* Distinguishes successive sessions of one client ID. */
     uint64_t fence;   /* the sequence of the session's record */
-    uint64_t dropped; /* only in an entry */
+    uint64_t dropped; /* The number of dropped messages. Only a stored entry has it. */
     bool may_create;
     slice inbox; /* empty: nothing is to be delivered */
     struct queue_credit credit;
-    slice rules; /* of the session's user: account/read_rules.h */
+    slice rules; /* The read permissions of the session's user (account/read_rules.h). */
     /* queue_spec_read sets these. */
     slice filters;
     size_t filter_count;
@@ -82,17 +84,19 @@ struct queue_ack {
     uint64_t floor; /* the session needs no delivered message up to this sequence any more */
     struct queue_credit credit;
     bool leaves;
-    /* The client of a session that leaves has got no delivery from this sequence on. 0: that is not known.
-     * Earlier releases neither send nor read it. */
+    /* For a session that leaves, the first sequence that its client has not received, or 0 if that is
+     * unknown. Earlier releases neither send nor read this field. */
     uint64_t unsent_from;
 };
 
-/* The place of a write among those of its publisher: publishers.c. */
+/* The position of a write among the writes of its publisher (see publishers.c). */
 struct queue_order {
-    uint32_t store;     /* names the stream whose reply counts: `store` in its info and in replies to pings */
-    uint64_t publisher; /* random */
+    /* Identifies the stream whose reply counts. It is the `store` value in that stream's info and in its
+     * replies to pings. */
+    uint32_t store;
+    uint64_t publisher; /* A random ID of the publisher. */
     uint32_t number;    /* counts the publisher's messages, and wraps around */
-    bool is_first;      /* all earlier ones have been confirmed */
+    bool is_first;      /* All earlier writes of the publisher have been confirmed. */
     bool was_refused;   /* an earlier attempt got an error */
 };
 #define QUEUE_OUT_OF_ORDER "an earlier message of the publisher is missing"
@@ -101,12 +105,13 @@ struct queue_order {
 slice queue_order_write(const struct queue_order *, uint8_t out[QUEUE_ORDER_TEXT]);
 /* Returns false if the reply subject has no such token. */
 bool queue_order_read(slice reply, struct queue_order *);
-/* These two take a reply subject that has such a token. The first appends it with a mark which tells the
- * stream `store` that a relay writes the message. Replies still reach the publisher. */
+/* These two functions take a reply subject that has an order token. queue_order_mark_relayed appends it to
+ * `out` with a mark which tells the stream `store` that a relay writes the message. Replies still reach the
+ * publisher. queue_order_is_relayed checks for that mark. */
 void queue_order_mark_relayed(slice reply, uint32_t store, struct byte_buf *out);
 bool queue_order_is_relayed(slice reply, uint32_t store);
 
-/* A spec is written by one call of the first function, and one of the second for each filter. */
+/* To write a spec, call queue_spec_write once, and then queue_filter_write for each filter. */
 void queue_spec_write(struct byte_buf *, const struct queue_spec *);
 void queue_filter_write(struct byte_buf *, const struct queue_filter_spec *);
 void queue_ack_write(struct byte_buf *, const struct queue_ack *);

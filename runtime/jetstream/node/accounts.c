@@ -17,16 +17,18 @@
 
 static void apply_config(struct js_account *);
 
-/* ---- a request ---- */
+/* ---- requests ---- */
 
-/* Streams and consumers answer these themselves: a request that nobody waits for must find nobody. */
+/* Returns false for direct gets and pull requests, which streams and consumers serve themselves. The API must
+ * not accept them, so that a request for a missing stream or consumer gets "no responders". */
 static bool is_for_api(slice subject)
 {
     return !slice_starts(subject, SLICE_LIT("$JS.API.DIRECT.GET.")) &&
            !slice_starts(subject, SLICE_LIT("$JS.API.CONSUMER.MSG.NEXT."));
 }
 
-/* An account may use the JetStream of another one: then we do not say that it has none. */
+/* Returns true if the account imports the JetStream API of another account. This server must then not reply
+ * that JetStream is disabled. */
 static bool uses_another(const struct js_account *a)
 {
     const struct share *share = account_share(a->account);
@@ -53,8 +55,8 @@ static void describe(const struct js_account *a, const struct origin *from, cons
         json->len = 0;
 }
 
-/* [the requester's loop] A queued message has no field for the requester's info, so that travels in `shown`,
- * which a request does not use. */
+/* Queues an API request for the API loop. It runs on the requester's loop. A queued message has no field for
+ * the requester's info, so the info is passed in `shown`, which requests do not use. */
 static enum delivery_verdict on_request(struct delivery_service *ingress, struct delivery *d,
                                         struct origin *from, struct message *m)
 {
@@ -76,8 +78,8 @@ static enum delivery_verdict on_request(struct delivery_service *ingress, struct
     return v;
 }
 
-/* Direct gets match the API's subscription too, which must not keep them from forming runs. The API's own
- * requests form none, because they are screened (api/screen.h). */
+/* Allows deliveries in runs (batches). Direct gets match the API's subscription too, which must not prevent
+ * their batching. The API's own requests are never batched, because they are screened (api/screen.h). */
 static bool allows_runs(struct delivery_service *ingress)
 {
     (void)ingress;
@@ -99,7 +101,7 @@ static bool read_request(struct internal_sub *box, const struct internal_msg *l)
     return true;
 }
 
-/* ---- in the account's subject space ---- */
+/* ---- the API subscription ---- */
 
 static void leave(struct js_account *a)
 {
@@ -146,7 +148,8 @@ static void answer_purge(struct js_node *n, struct js_task *task, enum store_rc 
     js_api_done(task, &answer, js_node_wall(n));
 }
 
-/* What the streams kept is on disk, or gone with them. */
+/* Counts one stream as closed or deleted. After the last one, it completes the purge or the disabling of the
+ * account, and applies the configuration again. */
 static void one_closed(struct js_account *a, enum store_rc rc)
 {
     struct js_node *n = a->node;
@@ -183,10 +186,11 @@ static void close_all(struct js_account *a, bool destroy)
             g->advises = destroy;
             g->why = JS_REMOVAL_DELETED;
             g->finished = closed;
-            a->closing += js_goal_post(g, a); /* It cannot fail for a hosted stream. */
+            a->closing += js_goal_post(g, a); /* Posting the goal cannot fail for a hosted stream. */
         } else {
             log_err(a->node->options.log, "out of memory: JetStream stream %.*s stays open", LOG_SLICE(name));
-            a->closing_rc = STORE_NO_MEMORY; /* A purge must not remove the files under it. */
+            /* The error keeps a purge from removing the files of the stream that stays open. */
+            a->closing_rc = STORE_NO_MEMORY;
         }
         names_take(&a->streams, name);
     }
@@ -237,8 +241,9 @@ static bool record_directory(const struct js_account *a)
     return rc != STORE_NO_MEMORY;
 }
 
-/* Returns true, after logging it, if the file system ignores case and another account has the directory: that
- * one runs JetStream, or the directory is spelled as its name. */
+/* Returns true, after logging an error, if the file system ignores case and the directory belongs to another
+ * account. That is so if that account runs JetStream, or if the directory is spelled exactly like its
+ * name. */
 static bool would_share_directory(const struct js_account *a)
 {
     const struct js_node *n = a->node;
@@ -251,7 +256,8 @@ static bool would_share_directory(const struct js_account *a)
         if (b->state != JS_ACCOUNT_OFF && text_equal_lower(b->account->name, name))
             owner = b->account->name;
     }
-    (void)files_list_dir(n->root.disk, n->dir, &dirs); /* Loading the account reports a failure. */
+    /* A failure is ignored here, because loading the account reports it. */
+    (void)files_list_dir(n->root.disk, n->dir, &dirs);
     for (size_t i = 0; i < dirs.count; i++) {
         const slice dir = slice_str(dirs.names[i]);
         if (!slice_eq(dir, name) && text_equal_lower(dir, name) &&
@@ -268,11 +274,15 @@ static bool would_share_directory(const struct js_account *a)
     return owner.len > 0;
 }
 
-/* `account` is NULL if it has left the configuration. Loading and closing end in apply_config. */
+/* Enables, limits or disables JetStream for one account. `account` is NULL if it has left the configuration.
+ * Loading and closing take several turns, and call apply_config when they finish. Returns false on allocation
+ * failure. */
 static bool follow(struct js_account *a, struct account *account, const struct account_jetstream *js)
 {
     bool wanted = account != NULL && js->enabled && !atomic_load(&account->system);
-    if (account != a->account) /* at once: the reload ends before the account's streams have closed */
+    /* The subscription is removed at once, because the reload ends before the account's streams have
+     * closed. */
+    if (account != a->account)
         leave(a);
     if (a->state != JS_ACCOUNT_ON && a->state != JS_ACCOUNT_OFF)
         return true;
@@ -282,11 +292,12 @@ static bool follow(struct js_account *a, struct account *account, const struct a
     }
     if (account == NULL)
         return true;
-    if (account != a->account) { /* another one of that name */
+    if (account != a->account) { /* The configuration has a new account object of the same name. */
         account_unref(a->account, &a->node->api_loop->reader);
         a->account = account_ref(account);
     }
-    bool clustered = a->node->cluster != NULL; /* then requests come by the system account */
+    /* In a cluster, API requests arrive through the system account. */
+    bool clustered = a->node->cluster != NULL;
     if (a->api_sub == NULL && !clustered)
         a->api_sub = js_subscribe_service(a->node->api_shard, account, &a->ingress, SLICE_LIT("$JS.API.>"));
     if (a->api_sub == NULL && !clustered)
@@ -301,7 +312,7 @@ static bool follow(struct js_account *a, struct account *account, const struct a
         return true;
     if (!record_directory(a))
         return false;
-    if (clustered) { /* what is on the disk runs when the cluster says so */
+    if (clustered) { /* In a cluster, stored streams are opened only when the meta group assigns them. */
         a->state = JS_ACCOUNT_ON;
         js_clustered_account(a->node, a);
         return true;
@@ -368,7 +379,7 @@ bool js_accounts_apply_config(struct js_node *n)
     return ok;
 }
 
-/* ---- the end ---- */
+/* ---- shutdown ---- */
 
 void js_account_close(struct js_account *a, struct net_loop *l)
 {

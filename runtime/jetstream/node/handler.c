@@ -30,13 +30,15 @@ static void delete_direct_consumers(struct js_account *a, slice stream)
     }
 }
 
-/* Returns whether the server itself keeps clients out, so that their absence proves nothing. */
+/* Returns true while the server is starting or in lame duck mode. It then refuses clients, so their absence
+ * does not show that a consumer is inactive. */
 static bool refuses_clients(const struct js_node *n)
 {
     return n->ready != NULL || atomic_load(&n->lame_duck);
 }
 
-/* In a cluster the meta leader decides, unless it is a direct consumer. */
+/* Deletes an inactive consumer. In a cluster the deletion goes through the meta leader, unless the consumer
+ * is a direct one. */
 static void expire(struct js_account *a, slice stream, slice consumer, int64_t created)
 {
     const struct meta_stream *s = js_node_listed(a->node, a->account->name, stream);

@@ -1,5 +1,5 @@
-/* handler.h: takes the events of core/events.h to the parts that act on them. These files stand above all
- * parts:
+/* handler.h: dispatches the events of core/events.h to the subdirectories that handle them. These files form
+ * the top layer of the node:
  *
  *   node.c      lifecycle and options   view.c           monitoring
  *   accounts.c  accounts                view_health.c    what should run here, and does not
@@ -10,7 +10,7 @@
 
 #include "jetstream/node/core/events.h"
 
-/* [API loop] Is the node's `on_event`. */
+/* [API loop] Dispatches one event. It is the node's `on_event` callback. */
 void js_node_on_event(struct js_event *);
 
 #endif

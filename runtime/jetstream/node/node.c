@@ -182,7 +182,8 @@ static bool make_engines(struct js_node *n)
 
 static bool make_shards(struct js_node *n)
 {
-    unsigned count = n->shard_count = n->options.loops->count; /* which are gone when this is freed */
+    /* The count is kept, because the loops are gone when the node is freed. */
+    unsigned count = n->shard_count = n->options.loops->count;
     n->shards = calloc(count, sizeof *n->shards);
     for (unsigned i = 0; n->shards != NULL && i < count; i++) {
         if (!js_shard_open(&n->shards[i], n, &n->options, &n->writer, i))
@@ -411,7 +412,7 @@ void js_node_end(struct js_node *n)
 }
 
 struct limit_task {
-    struct net_task post; /* first */
+    struct net_task post; /* Must be the first member. */
     struct js_node *node;
     struct js_node_limits limits;
 };
@@ -458,7 +459,7 @@ void js_node_loop_stop(struct js_node *n, struct net_loop *l)
         js_clustered_stop(n, l);
     js_shard_stop(&n->shards[l->index]);
     tier_service_stop(n->options.tier);
-    if (n->cluster != NULL) /* whose groups the streams have left */
+    if (n->cluster != NULL) /* The streams have left their Raft groups by now. */
         js_cluster_stop(n->cluster, l->index);
     if (l != n->api_loop)
         return;

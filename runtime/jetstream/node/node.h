@@ -7,7 +7,9 @@
  * docs/internals/jetstream.md follows a message through the files of this directory.
  *
  * Lifecycle: js_node_new, js_node_start, js_node_end, js_node_loop_stop on each worker as it stops, and
- * js_node_free after the loops have ended. */
+ * js_node_free after the loops have ended.
+ *
+ * Tests: tests/cases/jetstream/, tests/cases/cluster/, scenarios_jetstream */
 #ifndef JETSTREAM_NODE_H
 #define JETSTREAM_NODE_H
 
@@ -23,7 +25,7 @@ struct js_node;
 /* The options of a server in a JetStream cluster. */
 struct js_node_clustering {
     bool on;
-    slice name;        /* of the cluster */
+    slice name;        /* The cluster's name. */
     unsigned expected; /* the size of the meta group until its members are known */
     /* Rules for placing streams while this server is the meta leader; placement.h. */
     int64_t max_ha_assets;
@@ -59,7 +61,8 @@ struct js_node_options {
     unsigned max_concurrent_io; /* see storage_options.syncs_max */
     size_t cache;               /* bytes of the read caches of all shards together; 0: the default */
     struct store_keys keys;     /* the node sets `info` for each account */
-    struct tier_service *tier;  /* the node creates it, and the caller gives it a bucket */
+    /* js_node_new creates the tier service, and the caller then gives it a bucket. */
+    struct tier_service *tier;
     struct js_server_limits limits;
     uint64_t max_queued_messages, max_queued_bytes; /* of one MQTT session; 0: no limit */
     bool queues_give_way_to_all;                    /* see struct queue_limits */
@@ -75,14 +78,14 @@ struct js_node_options {
     size_t max_buffered_msgs, max_buffered_size;
     slice server, version, domain;
     slice confirm_change;           /* directory/confirmed.h; only js_node_new reads it */
-    slice system_account;           /* its name */
+    slice system_account;           /* The name of the system account. */
     bool lenient;                   /* accept requests with unknown JSON fields */
     size_t max_requests, max_infos; /* API requests that may wait for streams (api.h); 0: the default */
     bool ack_v2;                    /* feature flag js_ack_fc_v2: ack subjects name domain and account */
     bool api_reply_v2;              /* feature flag js_api_reply_v2: see sourcing_options.scoped_replies */
     struct js_node_clustering clustering;
-    /* [any loop] Returns whether the finding has become a problem. Sets *age to the ns for which the scans
-     * have had it, or to 0. May be NULL. */
+    /* [any loop] Returns whether the finding has lasted long enough to count as a problem. Sets *age to the
+     * ns for which the scans have reported it, or to 0. May be NULL. */
     bool (*recall_finding)(void *ctx, const struct finding *, int64_t *age);
     void *recall_ctx;
 };
@@ -99,7 +102,8 @@ typedef void (*js_ready_fn)(void *ctx, const char *failure);
  * current table. `ready` is called once, on any thread, when the server may accept clients or the start has
  * failed. After a failure JetStream stays off. */
 void js_node_start(struct js_node *, js_ready_fn ready, void *ctx);
-/* Does the same on a server that has clients already. Its streams have subscribed after two net_await_all. */
+/* Like js_node_start, for a server that already has clients. The streams' subscriptions are in effect after
+ * two calls of net_await_all. */
 void js_node_start_late(struct js_node *, js_ready_fn ready, void *ctx);
 
 /* The options that a reload may change. */
@@ -131,10 +135,11 @@ void js_node_loop_reloaded(struct js_node *, struct net_loop *);
 /* [any] Enters lame duck mode: transfers the leadership of all Raft groups to other servers, and deletes no
  * consumer for inactivity any more. */
 void js_node_lame_duck(struct js_node *);
-/* [any] Does the same, also after that call, and makes other servers send direct gets to other replicas. */
+/* [any] Like js_node_lame_duck, which may have been called before. It also makes other servers send direct
+ * gets to other replicas. */
 void js_node_prepare_stop(struct js_node *);
-/* [any] Makes the tiered streams that this server leads upload what they have. The second function returns
- * whether one still does. */
+/* [any] js_node_flush_tiers makes the tiered streams that this server leads upload their local messages.
+ * js_node_is_flushing returns whether any of them is still uploading. */
 void js_node_flush_tiers(struct js_node *);
 bool js_node_is_flushing(const struct js_node *);
 /* [any] Returns whether this server still passes requests or consumers to other servers. */

@@ -84,7 +84,8 @@ size_t js_view_queued_requests(struct js_node *n)
     return count;
 }
 
-/* In a cluster others may have it, and not this server. */
+/* Returns true unless the meta group has assigned the stream or consumer to this server. Other servers may
+ * have it. */
 static bool is_absent(const struct js_clustered *c, slice account, slice stream, slice consumer)
 {
     const struct asset_stream *s = meta_engine_stream(c->table, account, stream);
@@ -125,7 +126,8 @@ void js_view_begin(struct js_node *n, struct net_loop *l, struct js_view_walk *w
 struct hosted_stream *js_view_next(struct js_view_walk *w)
 {
     struct hosted_stream *h = w->at;
-    while (h != NULL && !hosted_stream_is_open(h)) /* not open, or not any more */
+    /* Skips streams that are still opening or already closing. */
+    while (h != NULL && !hosted_stream_is_open(h))
         h = h->next;
     w->at = h == NULL ? NULL : h->next;
     return h;
@@ -158,7 +160,7 @@ static bool is_direct(const struct consumer_config *config)
     return config->direct || config->sourcing;
 }
 
-/* The array begins with the first of them. */
+/* Opens the JSON object of a consumer. For the first consumer it also writes the key and opens the array. */
 static void begin_consumer(struct codec_json_writer *w, const char *key, bool *any)
 {
     if (!*any) {
@@ -226,7 +228,7 @@ static void put_raw(struct codec_json_writer *w, const char *key, struct codec_o
     free(value->ptr);
 }
 
-/* How its mirror or its sources are doing. */
+/* Writes the status of the stream's mirror or sources. */
 static void write_origins(struct hosted_stream *h, struct codec_json_writer *w)
 {
     struct codec_out mirror = js_out(), sources = js_out();
@@ -245,7 +247,8 @@ static void put_consumer_group(struct codec_json_writer *w, slice name, slice gr
     codec_json_object_end(w);
 }
 
-/* The Raft groups; in a cluster the table has one for whatever runs on one server alone, too. */
+/* Writes the names of the Raft groups. In a cluster, the assignment of a stream or consumer with one replica
+ * has a group name too. */
 static void write_groups(const struct hosted_stream *h, struct codec_json_writer *w, bool consumers)
 {
     bool any = false;

@@ -24,7 +24,7 @@ struct js_account_view {
     uint64_t memory, storage;        /* bytes in use */
     int64_t max_memory, max_storage; /* bytes; -1: no limit */
     uint64_t reserved_memory, reserved_storage; /* bytes that streams have reserved with max_bytes */
-    uint64_t requests, errors;                  /* of the API */
+    uint64_t requests, errors;                  /* The numbers of API requests and API errors. */
 };
 
 /* [any] Returns the API loop. */
@@ -42,7 +42,8 @@ bool js_view_cluster_captures(const struct js_node *, slice account, slice subje
 size_t js_view_queued_requests(struct js_node *);
 
 enum js_view_missing { JS_VIEW_ALL_THERE, JS_VIEW_NO_ACCOUNT, JS_VIEW_NO_STREAM, JS_VIEW_NO_CONSUMER };
-/* [API loop] Returns the first of the three that this server lacks. An empty name ends the check. */
+/* [API loop] Returns which of the account, the stream and the consumer is the first that this server lacks.
+ * An empty name ends the check. */
 enum js_view_missing js_view_missing(const struct js_node *, slice account, slice stream, slice consumer);
 
 /* [API loop] Returns NULL on a standalone server, and on a member of the meta group that is current and
@@ -50,9 +51,10 @@ enum js_view_missing js_view_missing(const struct js_node *, slice account, slic
 const char *js_view_member_error(const struct js_node *, char text[JS_HEALTH_TEXT]);
 /* `why` is NULL, or the reason why the stream does not run. It is valid during the call. */
 typedef void (*js_view_absent_fn)(void *ctx, slice account, slice stream, const char *why);
-/* [API loop] Calls `fn` for each stream that is assigned to this server and does not run, and for those of
- * js_view_unserved that a standalone server has or a member is to offer. An account that the server lacks is
- * reported once, with an empty stream. A stream that waits for another volume goes to `elsewhere` instead. */
+/* [API loop] Calls `fn` for each stream that is assigned to this server and does not run. It also reports the
+ * streams of js_view_unserved that belong to a standalone server, or that a member still has to offer to its
+ * cluster. An account that the server lacks is reported once, with an empty stream name. A stream that waits
+ * for another volume is passed to `elsewhere` instead. */
 void js_view_absent(const struct js_node *, js_view_absent_fn fn, js_view_absent_fn elsewhere, void *ctx);
 /* [API loop] Calls `fn` for each stream on the disk whose account is missing or has no JetStream. */
 void js_view_unserved(const struct js_node *, js_view_absent_fn fn, void *ctx);
@@ -95,7 +97,7 @@ enum js_view_parts {
     JS_VIEW_CONFIG = 1,
     JS_VIEW_CONSUMERS = 2,
     JS_VIEW_DIRECT = 4, /* the consumers that feed mirrors and sources */
-    JS_VIEW_RAFT = 8,   /* the names of its Raft groups */
+    JS_VIEW_RAFT = 8,   /* The names of the Raft groups of the stream and its consumers. */
 };
 /* Calls `fn` for the Raft group of the stream, and for those of its consumers on this server. */
 void js_view_groups(const struct hosted_stream *,

@@ -6,7 +6,7 @@
 #include "jetstream/node/clustered/copy_evidence.h"
 #include "jetstream/node/hosted/hosted_stream.h"
 
-/* A stream that is being created has so long to reach its shard. */
+/* A stream that is being created counts as running for this long before its shard has an engine for it. */
 #define CREATION_NS (5 * NS_PER_SECOND)
 
 const char *js_view_volume_error(const struct js_node *n)
@@ -38,7 +38,8 @@ static bool is_assigned(const struct js_clustered *c, const struct asset_stream 
            asset_group_has(&s->now->group, slice_str(c->self));
 }
 
-/* js_find_stream_problems judges a stream that has an engine. */
+/* Returns true if the stream has an engine on this server, or has only just been created.
+ * js_find_stream_problems checks the health of such a stream. */
 static bool has_engine(const struct js_node *n, const struct asset_stream *s)
 {
     const struct hosted_stream *h = js_node_hosted(n, s->account, s->name);

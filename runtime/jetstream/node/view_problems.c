@@ -7,13 +7,15 @@
 #include "jetstream/node/clustered/clustered.h"
 #include "jetstream/node/hosted/hosted_stream.h"
 
-#define SILENT_NS       (10 * NS_PER_SECOND) /* after which the meta leader misses a connected member */
+/* The meta leader counts a connected member as offline after this long without a reply. */
+#define SILENT_NS       (10 * NS_PER_SECOND)
 #define ASSETS_PER_STEP 1024
 #define MIB             1048576.0
 
 /* ---- the members ---- */
 
-/* A server that hangs keeps its connections, so only the meta leader notices it. */
+/* Returns true if the server is offline or unresponsive. A server that hangs keeps its connections, so only
+ * the meta leader notices that. */
 static bool is_away(const struct js_node *n, raft_id id)
 {
     const struct js_peer *p = js_peers_find(js_cluster_peers(n->cluster), id);
@@ -105,7 +107,8 @@ static void find_server_limits(const struct js_node *n, const struct finding_sin
     double storage = (double)atomic_load(&n->storage), max_storage = (double)js_view_max(n, false);
     double memory = (double)atomic_load(&n->memory), max_memory = (double)js_view_max(n, true);
     uint64_t free_bytes, size, refused_at = (uint64_t)atomic_load(&n->limit_logged);
-    storage -= (double)tier_service_cached(n->options.tier); /* The cache yields to messages. */
+    /* The tier's cache does not count, because it shrinks when messages need the space. */
+    storage -= (double)tier_service_cached(n->options.tier);
     double reserved[USAGE_KINDS] = {0};
     if (problem_is_near_limit(storage, max_storage) || problem_is_near_limit(memory, max_memory))
         js_view_accounts(n, add_reservations, reserved);
@@ -134,7 +137,8 @@ static double reserved_in_tier(const struct meta_account *m, unsigned tier, enum
     return all_replicas / tier;
 }
 
-/* Only the tiers that have streams here count, because the others may have no limit of their own. */
+/* Reports an account that is near its limits. Only the replica tiers (R1, R3 and so on) that have streams
+ * here are checked, because the others may have no limit of their own. */
 static void find_account_limits(const struct js_account *a, const struct finding_sink *sink)
 {
     const struct meta_account *m = meta_account(a->node->meta, a->account->name);
@@ -246,9 +250,11 @@ void js_find_node_problems(const struct js_node *n, const struct finding_sink *s
         problem_report(sink, PROBLEM_TIER_UNUSABLE, (struct finding){0}, "%s", tier.check.text);
 }
 
-/* ---- streams and consumers whose servers are away ---- */
+/* ---- streams and consumers whose servers are offline ---- */
 
-/* A server with a replica reports a missing leader itself, and knows more about the cause. */
+/* Reports a stream or consumer that is stopped here or lacks online servers. A missing quorum is reported
+ * only if this server has no replica, because a replica reports a missing leader itself and knows more about
+ * the cause. */
 static void check_assignment(const struct js_node *n, const struct js_assignment_view *v,
                              const struct finding_sink *sink)
 {
@@ -266,8 +272,8 @@ static void check_assignment(const struct js_node *n, const struct js_assignment
     if (is_here && v->stopped != NULL)
         problem_report(sink, is_stream ? PROBLEM_STREAM_OFFLINE : PROBLEM_CONSUMER_OFFLINE, about, "%s",
                        v->stopped);
-    else if (v->is_ephemeral) /* A client creates it again, and the server that is away is a problem itself.
-                               */
+    /* A client recreates an ephemeral consumer, and the offline server is reported separately. */
+    else if (v->is_ephemeral)
         return;
     else if (online == 0)
         problem_report(sink, is_stream ? PROBLEM_STREAM_OFFLINE : PROBLEM_CONSUMER_OFFLINE, about,

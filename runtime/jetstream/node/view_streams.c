@@ -12,10 +12,11 @@
 #include "jetstream/stream/service.h"
 #include "jetstream/stream/tiering.h"
 
-#define ITEMS_PER_STEP 256 /* streams and consumers; a stream's consumers are not divided */
+/* The streams and consumers that one step checks. A stream's consumers are all checked in the same step. */
+#define ITEMS_PER_STEP 256
 #define WITHHELD_LASTS (60 * NS_PER_SECOND)
 
-/* Returns the reason why the stream is not whole, or cannot write, release messages or fire a schedule, or
+/* Returns the reason why the stream is damaged, or cannot write, release messages or fire a schedule, or
  * NULL. */
 static const char *stream_trouble(const struct hosted_stream *h, char text[JS_HEALTH_TEXT])
 {
@@ -38,7 +39,7 @@ static const char *stream_trouble(const struct hosted_stream *h, char text[JS_HE
     return text;
 }
 
-/* Returns true if it has reported something that fails the probe. */
+/* Reports the problems of a stream's replica. Returns true if one of them fails the health probe. */
 static bool check_replica(const struct hosted_stream *h, struct finding about,
                           const struct finding_sink *sink)
 {
@@ -46,9 +47,11 @@ static bool check_replica(const struct hosted_stream *h, struct finding about,
     const char *why = replica_health_error(h->replica, text);
     const struct replica_damage damage = replica_damage_of(h->replica);
     bool has_leader = hosted_stream_leads(h) || atomic_load(&h->role.leader) != 0;
-    /* A restart would not help, and the replica follows again while another member restarts. */
+    /* A replica that only waits for room under a storage limit passes the probe. A restart would not help,
+     * and the replica follows again while another member restarts. */
     bool fails = why != NULL && (!damage.awaits_limit || damage.is_broken || damage.is_damaged);
-    bool lacks_disk = damage.rests && !damage.awaits_limit; /* It has stopped after a failed write. */
+    /* The replica has stopped after a failed write. */
+    bool lacks_disk = damage.rests && !damage.awaits_limit;
     about.passes_probe = about.passes_probe || !fails;
     if (why != NULL)
         problem_report(sink,
@@ -67,7 +70,8 @@ static bool check_replica(const struct hosted_stream *h, struct finding about,
     return fails;
 }
 
-/* A stream with one replica goes on without the messages that damage has taken. */
+/* Reports the messages that damage has destroyed in a stream with one replica, which continues without
+ * them. */
 static void check_loss(const struct hosted_stream *h, struct finding about, const struct finding_sink *sink)
 {
     const struct store_range span = store_loss_of(stream_store(h->engine)).span;
@@ -78,8 +82,9 @@ static void check_loss(const struct hosted_stream *h, struct finding about, cons
                        (unsigned long long)span.first, (unsigned long long)span.last);
 }
 
-/* Returns true if it has reported something that fails the probe. A single server accepts clients while it
- * opens its streams, and the API loop reports those of its start. */
+/* Reports why a stream does not serve. Returns true if that fails the health probe. A stream that a single
+ * server is still opening passes, because that server accepts clients meanwhile, and the API loop reports the
+ * streams of its start. */
 static bool check_service(const struct hosted_stream *h, struct finding about,
                           const struct finding_sink *sink)
 {
@@ -102,8 +107,8 @@ static bool check_service(const struct hosted_stream *h, struct finding about,
     return why != NULL;
 }
 
-/* Returns whether it has reported the stream as full. Other streams make room themselves, and a sealed one
- * takes no messages anyway. */
+/* Reports a stream with discard policy new that is near its limits, and returns true if it has. Other streams
+ * make room themselves, and a sealed stream accepts no messages anyway. */
 static bool check_fill(const struct hosted_stream *h, struct finding about, const struct finding_sink *sink)
 {
     const struct stream_config *c = stream_config(h->engine);
@@ -149,7 +154,8 @@ static void check_publishes(const struct hosted_stream *h, struct finding about,
                        (unsigned long long)service.mqtt_refusals);
 }
 
-/* A destination with wildcards may lead to the API for only some messages, which shows when they come. */
+/* Reports a republish destination or deliver subject that leads to the JetStream API. With wildcards, that
+ * may hold for only some messages, so a recently withheld message counts too. */
 static void check_targets(const struct hosted_stream *h, struct finding about,
                           const struct finding_sink *sink)
 {
@@ -207,7 +213,8 @@ static void report_failed_consumer(void *ctx, slice name)
     problem_report(s->sink, PROBLEM_CONSUMER_OFFLINE, s->about, "it could not be recovered");
 }
 
-/* The health check names only a stream that fails it, and not its consumers too. Returns their number. */
+/* Reports the problems of the stream's consumers, and returns the number of consumers. If the stream fails
+ * the health probe, its consumers pass it, so that the health check names only the stream. */
 static size_t check_consumers(const struct hosted_stream *h, struct finding about, bool stream_fails,
                               const struct finding_sink *sink)
 {
@@ -227,8 +234,8 @@ static size_t check_consumers(const struct hosted_stream *h, struct finding abou
             continue;
         const char *why = consumer_replica_health_error(r, text);
         bool has_leader = !consumer_replica_is_follower(r) || js_group_is_led_elsewhere(r->member.group);
-        /* A replica whose log has failed does not see the others. The stream or a sound member reports more.
-         */
+        /* A replica whose Raft log has failed cannot see whether there is a leader. It reports no missing
+         * leader if the stream fails too, or if a healthy member can report it. */
         has_leader = has_leader ||
                      (js_group_state(r->member.group).role == RAFT_CLOSED &&
                       (stream_fails || js_group_has_sound_peer(r->member.node->cluster, r->member.group)));
@@ -241,12 +248,14 @@ static size_t check_consumers(const struct hosted_stream *h, struct finding abou
     return count;
 }
 
-/* Returns the number of items that it has looked at. */
+/* Reports the problems of one stream and its consumers. Returns the number of streams and consumers that it
+ * has checked. */
 static size_t check_stream(struct hosted_stream *h, const struct finding_sink *sink)
 {
     struct silencer silencer;
     struct finding about = {.account = h->account->name, .stream = slice_str(h->name)};
-    if (h->engine == NULL) /* The API loop reports it, unless it ends. */
+    /* The API loop reports a stream without an engine, unless the stream is closing. */
+    if (h->engine == NULL)
         return 1;
     sink = sink_for(&stream_config(h->engine)->metadata, sink, &silencer);
     bool fails = check_service(h, about, sink);

@@ -1,11 +1,13 @@
 #include "jetstream/raft_groups/manager_private.h"
 
 #define CALM_AFTER (120 * RAFT_S)
-#define TURN_EVERY (4 * RAFT_S) /* The reports show the last move by then. */
+#define TURN_EVERY                                                                           \
+    (4 * RAFT_S) /* The interval between turns, within which the reports show the last move. \
+                  */
 #define TURN_LASTS RAFT_S
 
 enum {
-    PAUSE_S = 30 * 60, /* after an operator's step-down */
+    PAUSE_S = 30 * 60, /* The seconds for which balancing pauses after an operator's step-down. */
     LEAST_DIFFERENCE = 2,
 };
 
@@ -74,7 +76,8 @@ static bool leads_too_many(const struct js_peers *all, const struct js_report *r
     return false;
 }
 
-/* The turns go round, because the busiest server may have no group that can move. */
+/* Returns the next server that leads too many groups, or 0. The turns go round-robin, because the busiest
+ * server may have no group that can move. */
 static raft_id next_turn(struct js_cluster *c)
 {
     const struct js_peers *all = js_cluster_peers(c);
@@ -114,8 +117,8 @@ void js_balance_write(struct js_cluster *c, struct js_report *r)
         for (size_t kind = 0; kind < JS_LEAD_KINDS; kind++)
             r->leads[kind] += atomic_load(&c->wires[loop].leads[kind]);
     }
-    /* All servers repeat the pause, so that it outlasts restarts. Rounding down keeps them from extending
-     * each other's. */
+    /* All servers report the remaining pause, so that it outlasts restarts. Rounding down keeps them from
+     * extending each other's pause. */
     int64_t left_s = (atomic_load(&c->balance.paused_until) - now_of(c)) / RAFT_S - 1;
     r->pause_s = left_s > 0 ? (uint32_t)left_s : 0;
     r->turn = give_turn(c);
@@ -128,7 +131,7 @@ void js_balance_read(struct js_cluster *c, const struct js_report *r)
     if (r->turn != c->self || !atomic_load(&c->balance.on))
         return;
     atomic_store(&c->balance.turn_until, now_of(c) + TURN_LASTS);
-    (void)js_fitness_review(c); /* Otherwise the turn passes unused. */
+    (void)js_fitness_review(c); /* If the review cannot start, the turn passes unused. */
 }
 
 /* ---- the server whose turn it is ---- */

@@ -4,8 +4,9 @@
  * the meta leader gives one server at a time a *turn*. That server hands one group over to a member which
  * leads at least two fewer, so each move brings the numbers closer and the moves end.
  *
- * The cluster is calm when all members of the meta group have been able to serve for two minutes, and nobody
- * has requested a step-down for 30 minutes. The thread marks are those of manager.h. */
+ * The cluster is calm when all members of the meta group have been able to serve for two minutes, and no
+ * operator has requested a step-down for 30 minutes. manager.h explains the labels that name each function's
+ * thread. */
 #ifndef JETSTREAM_CLUSTER_BALANCE_H
 #define JETSTREAM_CLUSTER_BALANCE_H
 
@@ -24,8 +25,8 @@ void js_balance_note_step_down(struct js_cluster *);
 /* [shard] Records how many replicated streams and consumers the loop leads. Call it at the end of each
  * js_cluster_options.review. */
 void js_balance_set_counts(struct js_cluster *, unsigned loop, const uint32_t leads[JS_LEAD_KINDS]);
-/* [shard] Returns the member to which this server must hand over a group that it leads, or 0. A member uses
- * up this server's turn. Call it during a review, for the groups that may move. */
+/* [shard] Returns the member to which this server must hand over a group that it leads, or 0. Returning a
+ * member uses up this server's turn. Call it during a review, for the groups that may move. */
 raft_id js_balance_take_turn(struct js_cluster *, const struct raft_group *, enum js_lead_kind);
 
 #endif

@@ -3,7 +3,7 @@
  * The *cluster ID* names the history of a meta log, and is stored beside it (owner.h). The Go server's Raft
  * messages have no room for it, so a server states it in a *hello*: before each vote request and append entry
  * of the meta group, and on request. A server is *foreign* while its latest hello has another ID than ours. A
- * server without an ID is foreign to nobody, and nobody is foreign to it.
+ * server without an ID is foreign to no server, and no server is foreign to it.
  *
  *   1. The leader chooses the ID after every member has stated, in the leader's term, that it has none. If
  *      some have one and agree, the leader takes theirs. So a leader that crashes causes no second ID.
@@ -16,7 +16,7 @@
  *      dropped, because its own cluster serves them. So are those of all servers with its cluster name,
  * unless one of them is a member.
  *   7. A member of a founded group is *blank* while it has neither an ID nor a stream. An outsider is a
- * *rival* if one of us two is blank, and the other has an ID that no member of the blank one's group has
+ * *rival* if either it or we are blank, and the other has an ID that no member of the blank one's group has
  * stated. A rival's messages are dropped as in 3 and 6. A blank leader that meets one chooses an ID.
  *   8. A group can have streams and no ID, because rule 1 waits for every member. So members of two founded
  *      groups are also rivals if the groups share no member, one of the two has no ID, and one is not blank.
@@ -35,8 +35,7 @@
  *      member with streams that recalls them.
  *
  * Otherwise the ID is a hash of the oldest stream's creation time. So blank groups that were founded apart
- * can still merge, and a cluster that has lost all copies of its ID usually gets the same again.
- */
+ * can still merge, and a cluster that has lost all copies of its ID usually gets the same again. */
 #include "jetstream/raft_groups/manager_private.h"
 
 #include "jetstream/config/document.h"
@@ -47,7 +46,8 @@
 #include <stdio.h>
 
 #define HELLO_TTL (5 * RAFT_S)
-#define GRACE     RAFT_S /* for the replies to a hello; the Go server and midge 0.2.0 send none */
+/* How long a server waits for the replies to its hello. The Go server and midge 0.2.0 send none. */
+#define GRACE RAFT_S
 
 /* The offsets in a hello. Later releases may append fields. */
 enum {
@@ -58,7 +58,7 @@ enum {
     AT_WANTS_REPLY = 32,
     AT_BLANK,
     AT_CLUSTER,
-    HELLO_SIZE = AT_CLUSTER + 8,  /* the minimum */
+    HELLO_SIZE = AT_CLUSTER + 8,  /* The minimum size of a hello. */
     AT_MEMBER_COUNT = HELLO_SIZE, /* 0 unless the sender is a member of a founded group */
     AT_MEMBERS = AT_MEMBER_COUNT + 8,
     HELLO_MAX = AT_MEMBERS + RAFT_PEERS_MAX * sizeof(raft_id) + JS_VOLUMES_SIZE(RAFT_PEERS_MAX)
@@ -137,8 +137,9 @@ static uint64_t outer_members(const struct js_cluster *c)
     return (uint64_t)highest << 32 | lowest;
 }
 
-/* Lets the gateways recognize other IDs (gateway_identity.c). A server that is kept out serves no requests,
- * so its clients may use the gateways of the cluster around it. */
+/* Passes the cluster ID to the gateways, so that they can recognize other IDs (gateway_identity.c). A server
+ * that is kept out passes 0: it serves no requests, so its clients may use the gateways of the cluster around
+ * it. */
 void js_identity_report(const struct js_cluster *c)
 {
     if (c->options.identified != NULL)
@@ -146,7 +147,7 @@ void js_identity_report(const struct js_cluster *c)
                               outer_members(c));
 }
 
-/* ---- what the others have stated ---- */
+/* ---- the hellos of other servers ---- */
 
 /* Returns the server's latest hello, or NULL if it has expired at that time. */
 static const struct js_hello *hello_of(const struct js_cluster *c, raft_id server, int64_t now)
@@ -182,7 +183,7 @@ static slice members_of(slice hello)
     return valid ? slice_make(hello.ptr + AT_MEMBERS, (size_t)count * sizeof(raft_id)) : SLICE_EMPTY;
 }
 
-/* Returns SIZE_MAX if the server is not among them. */
+/* Returns the server's position in the list of members, or SIZE_MAX if it is not in the list. */
 static size_t place_among(slice members, raft_id server)
 {
     for (size_t i = 0; i < members.len / sizeof server; i++) {
@@ -250,11 +251,14 @@ static bool has_rival(const struct js_cluster *c)
 }
 
 struct census {
-    const struct js_hello *foreign; /* one with a leader, if there is one; or NULL */
-    bool quorum_agrees;             /* a quorum has stated our ID */
-    bool quorum_possible;           /* a quorum is online and not foreign */
+    /* A foreign server's hello, preferably one that names a leader; or NULL. */
+    const struct js_hello *foreign;
+    bool quorum_agrees;   /* a quorum has stated our ID */
+    bool quorum_possible; /* a quorum is online and not foreign */
     bool all_agree;
-    uint32_t behind; /* members whose hello is */
+    /* The number of members whose hello names a leader in an earlier term than that of our last entry (rule
+     * 10). */
+    uint32_t behind;
 };
 
 static struct census take_census(const struct js_cluster *c, const struct raft_status *s)
@@ -280,7 +284,8 @@ static struct census take_census(const struct js_cluster *c, const struct raft_s
 
 /* ---- agreeing on the ID ---- */
 
-/* A server that crashes before the write is durable has no ID again, which the rules allow at any time. */
+/* Stores the cluster ID and announces it. A server that crashes before the write is durable has no ID again,
+ * which the rules allow at any time. */
 static void record(struct js_cluster *c, raft_id id)
 {
     const struct store_root root = root_of(c);
@@ -299,7 +304,8 @@ static void record(struct js_cluster *c, raft_id id)
     send_hello(c, false);
 }
 
-/* Returns 0 while the cluster has neither a stream nor a rival. */
+/* Derives a new cluster ID from the oldest stream's creation time, or from the current time if there is a
+ * rival. Returns 0 while the cluster has neither a stream nor a rival. */
 static raft_id derive(const struct js_cluster *c)
 {
     int64_t created = has_rival(c) ? env_wall_ns(c->options.env) : oldest_stream(c);
@@ -384,7 +390,8 @@ static void log_kept_out(const struct js_cluster *c, const struct js_hello *fore
     free(command.ptr);
 }
 
-/* The server's name is known after its first STATSZ event. */
+/* Logs that a foreign server is ignored. Returns false if its name is not known yet, which takes its first
+ * STATSZ event. */
 static bool log_foreign(const struct js_cluster *c, const struct js_hello *h)
 {
     const struct js_peer *p = js_peers_find(js_cluster_peers(c), h->server);
@@ -440,7 +447,8 @@ static bool discard_unknown_log(struct js_cluster *c)
     return js_meta_discard(c, NULL);
 }
 
-/* Without an ID, the one member that has not replied yet may be the one with the real volume. */
+/* Returns whether enough members have stated our ID for this server to join. Without an ID that takes all
+ * members, because the one that has not replied yet may have the real volume. */
 static bool is_agreed(const struct js_identity *d, struct census seen)
 {
     return (d->id != 0 ? seen.quorum_agrees : seen.all_agree) && seen.behind == 0 && !d->kept_out;
@@ -529,8 +537,10 @@ static raft_id sender_of(const struct internal_msg *m)
                                                                     : 0;
 }
 
-/* A term leaps when a quorum starts (raft/rollback.c). So a clone that has run elsewhere asks for votes with
- * such a log. So does a real member if this server has missed a whole run, and that one must be elected. */
+/* Warns if a candidate's log has entries from a run of the cluster that this server has not seen. The term
+ * leaps when a quorum starts (raft/rollback.c), which reveals such a run. The candidate may be a clone that
+ * has run elsewhere. It may also be a real member, if this server has missed a whole run, and must then be
+ * elected; so this only warns. */
 static void warn_of_unseen_run(const struct js_cluster *c, const struct internal_msg *m)
 {
     struct codec_raft_event vote;
@@ -598,8 +608,8 @@ bool js_cluster_admits_request(const struct js_cluster *c, slice origin, slice c
 
 void js_identity_tick(struct js_cluster *c, const struct raft_status *s)
 {
-    /* Followers hear only their leader. Beside a foreign server they must know their quorum before an
-     * election. */
+    /* Followers normally receive hellos only from their leader. When a foreign server is present they request
+     * them, because they must know their quorum before an election. */
     bool has_foreign = review(c).foreign != NULL;
     js_identity_report(c);
     if (c->identity.id != 0 ? s->leader == 0 || has_foreign : has_rival(c) || (s->leading && derive(c) != 0))

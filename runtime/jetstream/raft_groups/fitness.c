@@ -1,4 +1,5 @@
-/* Judges this server once a second, and exchanges the reports. A report is published on $JSC.FITNESS:
+/* Checks once a second whether this server can serve, and exchanges the reports. A report is published on
+ * $JSC.FITNESS:
  *
  *     sender (8 bytes), flags (1), turn (8), stream leaders, consumer leaders, seconds of pause, number of
  *     lagging streams (uvarints), and the keys of those streams in rising order (8 bytes each)
@@ -17,13 +18,17 @@
  * seems better for a moment, and the lead stays where it is. */
 #define TROUBLE_LASTS (30 * RAFT_S)
 #define REPORT_LASTS  (15 * RAFT_S)
-#define LAG_TOLERATED (2 * RAFT_S) /* before the replica's consumers get other leaders */
+/* How long a stream's replica may lag before this server hands over the consumers that it leads. */
+#define LAG_TOLERATED (2 * RAFT_S)
 
 enum {
     CHECKS_TO_BE_SLOW = 1,
     CHECKS_TO_BE_HUNG = 4,
-    CHECKS_TO_GIVE_UP = 3, /* Other full or failing disks are reported meanwhile. */
-    LAGS_MAX = 1024,       /* in a report; with more, all streams count as lagging */
+    /* The checks with a full or failing disk before this server gives up its leaderships. The delay lets
+     * other servers report the same trouble. */
+    CHECKS_TO_GIVE_UP = 3,
+    /* The most lagging streams that a report lists. With more, all streams count as lagging. */
+    LAGS_MAX = 1024,
 };
 
 uint64_t js_stream_key(slice account, slice stream)
@@ -177,7 +182,8 @@ static uint32_t take_count(struct byte_reader *in)
     return n < INT32_MAX ? (uint32_t)n : INT32_MAX;
 }
 
-/* Takes ownership of the report. */
+/* Stores a server's report in the table of servers, or clears the stored one if the new one is empty. Takes
+ * ownership of the report. */
 static void keep(struct js_cluster *c, raft_id sender, struct js_report *r)
 {
     js_balance_read(c, r);
@@ -255,7 +261,8 @@ static struct js_report *list_lags(struct js_cluster *c)
     return r;
 }
 
-/* Until then the server does not know which replicas it has to open. */
+/* Returns whether the stored streams have been compared with the assignments. Until then the server does not
+ * know which replicas it has to open. */
 static bool has_compared(const struct js_cluster *c)
 {
     const struct js_meta_upper *user = c->options.meta;

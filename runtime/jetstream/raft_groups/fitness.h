@@ -1,14 +1,14 @@
-/* fitness.h: whether a server can serve. Elections, handovers and placement all ask this one question.
+/* fitness.h: whether a server can serve. Elections, handovers and placement all use this one check.
  *
  * A server *can serve* a stream if it is available (peers.h), its disk makes progress and has room, its clock
  * agrees with the others, and its replica of that stream is current and within the server's storage limit,
  * and reaches its tier. The answer is a preference and never a veto: where no server qualifies, the callers
  * choose as if all did.
  *
- * A server *has failed* if its disk has lately refused a write, or hung. It may then hear of no leader,
+ * A server *has failed* if its disk has lately refused a write, or hung. It may then know of no leader,
  * although the others have one. So it leaves replies to the members that have not failed, if there are any.
  *
- * Each server judges itself once a second. While anything is wrong, it publishes a *report*, which the others
+ * Each server checks itself once a second. While anything is wrong, it publishes a *report*, which the others
  * keep in their table of servers. A server without a report, such as a Go server, can serve.
  *
  * manager.h explains the labels that name each function's thread. No function fails. If an allocation fails,
@@ -35,17 +35,20 @@ bool js_peer_is_sound(const struct js_peer *);
 
 /* ---- this server ---- */
 
-/* [any] Returns whether its disk hangs, keeps failing or is full now. */
+/* [any] Returns whether this server's disk hangs, keeps failing or is full now. */
 bool js_cluster_disk_fails(const struct js_cluster *);
 /* [shard] Returns whether another member of the group is sound. */
 bool js_group_has_sound_peer(const struct js_cluster *, const struct raft_group *);
 
 /* What the upper layer knows of this server's disk. */
 struct js_disk_state {
-    unsigned stalled_checks; /* in a row, at which a write waited and none had completed */
-    unsigned failed_jobs;    /* since the start */
+    /* The number of consecutive checks at which a write waited and none had completed. */
+    unsigned stalled_checks;
+    unsigned failed_jobs; /* The number of disk jobs that have failed since the start. */
     bool is_full;
-    bool is_at_limit; /* max_file_store or max_memory_store; the replicas of that kind count as lagging */
+    /* The server has reached max_file_store or max_memory_store. Its replicas of that kind count as
+     * lagging. */
+    bool is_at_limit;
 };
 
 /* The record of a replica that is not current, or has no room. It is part of the replica, which zeroes it and

@@ -16,7 +16,7 @@ struct replica {
     char unknown[NAME_MAX_UNKNOWN];
     raft_id id;
     bool current, offline;
-    int64_t active; /* ns since it was heard; 0: not yet */
+    int64_t active; /* The ns since the last message from the peer, or 0 if there was none. */
     uint64_t lag;
 };
 
@@ -73,14 +73,15 @@ void js_group_log_waiting(const struct js_cluster *c, const struct raft_group *g
         return;
     if (stream.len == 0)
         log_wrn(log, "JetStream meta group %s", text);
-    else /* There may be thousands of such groups. */
+    else /* These lines are rate-limited, because there may be thousands of such groups. */
         log_limited_about(log, LOG_WRN, slice_str(text), log_consumer(account, stream, consumer),
                           "JetStream cluster %s '%.*s > %.*s%s%.*s' %s",
                           consumer.len > 0 ? "consumer" : "stream", LOG_SLICE(account), LOG_SLICE(stream),
                           consumer.len > 0 ? " > " : "", LOG_SLICE(consumer), text);
 }
 
-/* A follower is healthy if it hears its leader, counts toward the quorum and keeps pace with the commits. */
+/* A follower is healthy if it receives its leader's heartbeats, counts toward the quorum and keeps pace with
+ * the commits. */
 const char *js_group_health_error(const struct js_cluster *c, const struct raft_group *g,
                                   char text[JS_HEALTH_TEXT])
 {
@@ -187,7 +188,7 @@ static void put_true(struct codec_json_writer *w, const char *key, bool on)
         codec_json_put_bool(w, key, true);
 }
 
-/* The log as a stream's state.  */
+/* Writes the field `wal`, which describes the Raft log in the format of a stream's state. */
 static void put_log(struct codec_json_writer *w, struct raft_node *n, const struct raft_status *s)
 {
     int64_t at = 0;
@@ -260,7 +261,8 @@ void js_group_put(const struct js_cluster *c, const struct raft_group *g, struct
     codec_json_put_bool(w, "system_account", carries == c->wires[c->api_loop->index].account);
     codec_json_put_string(w, "traffic_account", carries->name);
     for (size_t i = 0; i < sizeof queues / sizeof queues[0]; i++)
-        codec_json_put_uint(w, queues[i], 0); /* what comes is dealt with at once */
+        /* midge has no such queues, because it handles each message at once. */
+        codec_json_put_uint(w, queues[i], 0);
     put_log(w, raft_group_node(g), &s);
     put_peers(c, g, w);
     codec_json_object_end(w);

@@ -21,7 +21,7 @@ struct js_group_load {
     int rc;
     struct raft_node *node;
     char dir[DISK_PATH_MAX];
-    raft_id peers[]; /* and after them the group's name */
+    raft_id peers[]; /* The peer IDs, followed by the group's name. */
 };
 
 struct js_group_load *js_group_load_new(struct js_cluster *c, unsigned loop, const struct js_group_config *g,
@@ -85,7 +85,8 @@ void js_group_load_free(struct js_group_load *l)
     if (l->wire->offered == l)
         l->wire->offered = NULL;
     raft_node_close(l->node);
-    if (l->node != NULL && l->is_new) /* What cannot be removed is a group that has never voted. */
+    /* If the removal fails, the files are only those of a group that has never voted. */
+    if (l->node != NULL && l->is_new)
         (void)files_remove_tree(l->cluster->options.env->disk, l->dir);
     storage_port_free(l->config.opening_port);
     free(l);

@@ -1,6 +1,6 @@
 /* group_load.h: opens the files of a Raft group on another thread, for a later js_group_open on its shard.
  *
- * The caller makes sure that nobody else opens the group meanwhile. Owner: the shard's loop, except for
+ * The caller makes sure that no other code opens the group meanwhile. Owner: the shard's loop, except for
  * js_group_load_run. */
 #ifndef JETSTREAM_CLUSTER_GROUP_LOAD_H
 #define JETSTREAM_CLUSTER_GROUP_LOAD_H

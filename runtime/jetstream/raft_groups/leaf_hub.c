@@ -13,12 +13,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* As the Go server notes it in the peers.idx of the meta group, and we as a digit in a file of our own, since
- * peers.idx follows the log. */
+/* This server's relation to its hub. The Go server stores these values in the meta group's peers.idx. midge
+ * stores them as a digit in a file of its own, because its peers.idx follows the log. */
 enum hub { UNHEARD, JOINED, APART };
 
 #define NOTE "hub.idx"
-#define MOST 65536 /* bytes of peers.idx */
+#define MOST 65536 /* The most bytes that are read from peers.idx. */
 
 static void note(const struct js_cluster *c, enum hub what)
 {
@@ -29,7 +29,8 @@ static void note(const struct js_cluster *c, enum hub what)
         log_wrn(c->options.log, "JetStream could not write \"%s\": it will wait for its hub once more", path);
 }
 
-/* Who has been in a cluster and knows nothing of a hub has streams of his own. */
+/* Returns the relation to the hub that the meta group's peers.idx shows. A server that has been in a cluster
+ * without joining a hub has streams of its own, and so is APART. */
 static enum hub read_peers(const struct js_cluster *c)
 {
     const struct account *system = accounts_system(accounts_now(c->options.accounts));
@@ -82,7 +83,7 @@ static void run_free(struct net_task *task, struct net_loop *l)
     (void)l;
     js_hub_save(c);
     if (c->meta.group == NULL)
-        return; /* it is opened as one that may lead */
+        return; /* The meta group will be opened with the right to campaign. */
     js_group_event(c->meta.group, (struct raft_event){.type = RAFT_EV_OBSERVER});
     js_meta_campaign(c);
 }

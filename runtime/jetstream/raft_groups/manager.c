@@ -14,8 +14,8 @@
 
 #define LOOK_EVERY INT64_C(100000000)
 
-#define SCRUB_BYTES_A_SECOND (8u << 20)   /* of the whole server */
-#define SCRUB_BYTES_MIN      (128u << 10) /* what a small file counts as */
+#define SCRUB_BYTES_A_SECOND (8u << 20)   /* The scrub's read rate for the whole server. */
+#define SCRUB_BYTES_MIN      (128u << 10) /* A smaller file costs this many bytes of the scrub budget. */
 
 /* ---- groups ---- */
 
@@ -37,7 +37,8 @@ int js_cluster_configure_group(const struct js_cluster *c, unsigned loop, struct
     return n < 0 || n >= DISK_PATH_MAX ? -ENAMETOOLONG : 0;
 }
 
-/* Only the first group syncs directories that exist already: a killed process may just have changed them. */
+/* Only the call for the first group fsyncs directories that exist already, because a killed process may just
+ * have changed them. */
 int js_cluster_make_group_parent(struct js_cluster *c, const char *dir)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
@@ -131,7 +132,7 @@ int64_t js_cluster_reserve_scrub(struct js_cluster *c, unsigned loop, uint64_t b
     return *free_at;
 }
 
-/* ---- what is known ---- */
+/* ---- queries ---- */
 
 const struct js_peers *js_cluster_peers(const struct js_cluster *c)
 {
@@ -143,7 +144,7 @@ raft_id js_cluster_self(const struct js_cluster *c)
     return c->self;
 }
 
-/* ---- the way to the others ---- */
+/* ---- coming online ---- */
 
 static void online_here(struct net_loop *l, void *ctx)
 {
@@ -153,8 +154,9 @@ static void online_here(struct net_loop *l, void *ctx)
         js_meta_online(c);
 }
 
-/* Groups neither vote nor campaign before another server is connected, unless this one is a quorum by itself,
- * as after a rescue. */
+/* Brings the groups online once this server may join its cluster, and otherwise checks again later. Groups
+ * neither vote nor campaign before another server is connected, unless this server is a quorum by itself, as
+ * after a rescue. */
 static void look(void *ctx)
 {
     struct js_cluster *c = ctx;
@@ -179,7 +181,7 @@ void js_cluster_look_now(struct js_cluster *c)
 }
 
 struct link_task {
-    struct net_task post; /* first */
+    struct net_task post; /* Must be the first member. */
     struct js_cluster *cluster;
     raft_id server;
     bool there;
@@ -201,15 +203,16 @@ void js_cluster_linked(struct js_cluster *c, slice server_name, bool there)
     for (unsigned i = 0; i < c->count; i++) {
         struct link_task *t = malloc(sizeof *t);
         if (t == NULL)
-            return; /* silence tells it later */
+            return; /* The groups notice a lost peer later, by their timeouts. */
         *t = (struct link_task){{.fn = run_linked}, c, js_peer_id(server_name), there};
         net_post(&c->options.loops->loops[i], &t->post);
     }
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
-/* The texts of the options go with the settings that they come from. */
+/* Copies the options, including their strings, which live only as long as the settings that they come from.
+ * Returns false on allocation failure. */
 static bool keep_options(struct js_cluster *c, const struct js_cluster_options *o)
 {
     struct arena *arena = c->arena = arena_new(0);
@@ -265,7 +268,8 @@ bool js_cluster_begin(struct js_cluster *c, unsigned loop)
     return js_wire_open(&c->wires[loop], c, loop);
 }
 
-/* A large term is the time of a restart in milliseconds (raft/rollback.c). */
+/* Warns if the store was written by a clock that was ahead of this one. A large term reveals that, because it
+ * is the time of a restart in milliseconds (raft/rollback.c). */
 static void warn_of_early_clock(const struct js_cluster *c)
 {
     int64_t behind_s =
@@ -317,7 +321,7 @@ void js_cluster_stop(struct js_cluster *c, unsigned loop)
     }
     raft_shard_stop(c->shards[loop], note_stopped, &stopped);
     net_drain_inbox(l);
-    while (!stopped) { /* syncs are in work */
+    while (!stopped) { /* Fsyncs of the groups are still in flight. */
         storage_wait(c->options.ports[loop]);
         net_drain_inbox(l);
     }

@@ -14,7 +14,9 @@
  *
  * Each function names its thread: [any] is any loop of the server, [shard] is the group's loop, and [API
  * loop] is the last loop, which runs the JetStream API and the meta group. A `loop` argument is the index
- * of a loop. */
+ * of a loop.
+ *
+ * Tests: test_cluster_founding, test_can_serve, test_balance, test_cluster_clocks, test_volumes */
 #ifndef JETSTREAM_CLUSTER_MANAGER_H
 #define JETSTREAM_CLUSTER_MANAGER_H
 
@@ -41,10 +43,11 @@ struct js_group_config {
     bool memory;          /* the log is kept in memory */
     const raft_id *peers; /* from the assignment, including this server */
     size_t peer_count;
-    bool fresh;                     /* newly assigned, not recovered at startup: an empty log is no loss */
+    /* The group is newly assigned, not recovered at startup, so an empty log does not mean lost state. */
+    bool fresh;
     bool preferred;                 /* chosen as the first leader, so it campaigns at once */
     bool learner;                   /* joins a group that has data, and does not vote until it is a member */
-    const struct raft_upper *upper; /* copied */
+    const struct raft_upper *upper; /* The callbacks, which are copied. */
     void *ctx;
 };
 
@@ -90,7 +93,8 @@ static inline bool js_group_is_led_elsewhere(const struct raft_group *g)
  * be expected to reply to requests. */
 bool js_group_has_live_leader(const struct raft_group *);
 enum { JS_HEALTH_TEXT = 512 };
-/* [shard] Returns NULL if the replica is healthy, or an error for health checks, which may lie in `text`. */
+/* [shard] Returns NULL if the replica is healthy, or an error text for health checks, which may point into
+ * `text`. */
 const char *js_group_health_error(const struct js_cluster *, const struct raft_group *,
                                   char text[JS_HEALTH_TEXT]);
 /* [shard] Logs for which members the group waits, at RAFT_NOTE_WAITING. `stream` is empty for the meta group,
@@ -117,8 +121,8 @@ static inline enum raft_rc js_group_event(struct raft_group *g, struct raft_even
 }
 /* [shard] Returns the account that carries the group's traffic. It is valid until the accounts change. */
 struct account *js_group_account(const struct js_cluster *, const struct raft_group *);
-/* [shard] Transfers leadership to the peer `preferred` or, if that is 0, to the best one that is online. One
- * that can serve comes first. */
+/* [shard] Transfers leadership to the peer `preferred` or, if that is 0, to the best peer that is online.
+ * Peers that can serve (fitness.h) are preferred. */
 enum raft_rc js_group_step_down(struct js_cluster *, struct raft_group *, raft_id preferred);
 /* [shard] Sets *next to the peer that a step-down request asks for, or to 0 if it names no target. Returns
  * false with the failure. A valid request pauses the balancing of leaders. */
@@ -145,7 +149,7 @@ int64_t js_cluster_reserve_scrub(struct js_cluster *, unsigned loop, uint64_t by
 /* ---- clocks ---- */
 
 struct js_cluster_time {
-    int64_t offset; /* from this server's monotonic clock */
+    int64_t offset; /* The cluster's time minus this server's monotonic clock, in ns. */
     bool known;     /* false after a step of the wall clock, until the peers have confirmed or disputed it */
 };
 /* [any] Returns the time of replicated streams, given the offset of this server's wall clock. That is its own
@@ -188,7 +192,8 @@ struct js_meta_upper {
     int64_t (*oldest_stream)(void *ctx);
     /* Reports a change of js_cluster_is_kept_out. May be NULL. */
     void (*kept_out_changed)(void *ctx);
-    /* Prepares for another log from its beginning. Returns false on allocation failure. May be NULL. */
+    /* Prepares the user for a replacement log, which is applied from its beginning. Returns false on
+     * allocation failure. May be NULL. */
     bool (*begin_again)(void *ctx);
     /* Returns whether the stored streams have been compared with the current assignments. May be NULL. */
     bool (*has_compared)(void *ctx);
@@ -197,7 +202,7 @@ struct js_meta_upper {
 /* [API loop] Returns the meta group, or NULL if it is not open. */
 struct raft_group *js_cluster_meta(const struct js_cluster *);
 /* [API loop] Returns NULL if this server is current with the meta leader, or else an error that begins with
- * the Go server's text and may lie in `text`. */
+ * the Go server's text and may point into `text`. */
 const char *js_cluster_health_error(const struct js_cluster *, char text[JS_HEALTH_TEXT]);
 /* [API loop] Returns whether the store belongs to another cluster than the one around this server, which must
  * then run no streams and serve no requests. */
@@ -229,7 +234,7 @@ struct js_cluster_options {
     const char *dir;                   /* <store>/jetstream */
     struct storage_port *const *ports; /* indexed by loop */
     const struct raft_log_keys *keys;  /* NULL: logs are not encrypted; must outlive the manager */
-    slice server, cluster, domain;     /* names */
+    slice server, cluster, domain;     /* The names of this server, its cluster and its JetStream domain. */
     raft_id volume;                    /* the ID of directory/volume.h, or 0 */
     /* [API loop] Returns true if a connection to another server exists. Groups neither vote nor campaign
      * before that. */

@@ -1,5 +1,5 @@
 /* manager_private.h: the state of the Raft group manager and the functions that its source files share.
- * Private to this directory. manager.h defines the thread marks; [its loop] is the loop of the transport or
+ * Private to this directory. manager.h defines the thread labels; [its loop] is the loop of the transport or
  * group that is passed. */
 #ifndef JETSTREAM_CLUSTER_MANAGER_PRIVATE_H
 #define JETSTREAM_CLUSTER_MANAGER_PRIVATE_H
@@ -26,15 +26,16 @@ struct js_group_load;
  * is either on the free list, without a subscription, or in the bucket of its group. A group has at most one
  * record in `traffics`. */
 struct js_wire {
-    struct internal_sub box; /* first */
+    struct internal_sub box; /* Must be the first member. */
     struct js_cluster *cluster;
     struct delivery *delivery;
-    struct account *account;       /* a reference to the system account */
-    struct group_sub *subs;        /* indexed by the tag of their messages */
-    uint32_t count, free;          /* the size of that array, and its first unused slot */
-    uint32_t groups[WIRE_BUCKETS]; /* by hash of the group: its first subscription */
-    struct table traffics;         /* keyed by the group's address; the meta group has none */
-    struct raft_group **offline;   /* groups that were opened before the server was online */
+    struct account *account; /* a reference to the system account */
+    struct group_sub *subs;  /* indexed by the tag of their messages */
+    uint32_t count, free;    /* the size of that array, and its first unused slot */
+    /* Hash buckets by group. Each holds the index in `subs` of its first subscription. */
+    uint32_t groups[WIRE_BUCKETS];
+    struct table traffics;       /* keyed by the group's address; the meta group has none */
+    struct raft_group **offline; /* groups that were opened before the server was online */
     size_t offline_count, offline_cap;
     bool open;
     int64_t read_through;                  /* the arrival time of the last message that was read */
@@ -47,7 +48,7 @@ extern const struct raft_transport js_wire_transport; /* its ctx is a js_wire */
 
 /* [its loop] Opens the transport. Returns false if there is no system account. */
 bool js_wire_open(struct js_wire *, struct js_cluster *, unsigned loop);
-/* Call the first on the transport's loop when it ends, and the second after all loops have ended. */
+/* Call js_wire_close on the transport's loop when that ends, and js_wire_free after all loops have ended. */
 void js_wire_close(struct js_wire *);
 void js_wire_free(struct js_wire *);
 /* [its loop] Publishes a message that this transport does not receive itself. */
@@ -141,8 +142,9 @@ void peer_event_to_peer(const struct peer_event *, int64_t now, struct js_peer *
 /* ---- peer_clocks.c: this server's wall clock against its peers'; all on the API loop ---- */
 
 struct js_clocks {
-    int64_t ahead;             /* of the median of the online servers, in ns */
-    unsigned differing_checks; /* in a row */
+    /* How far this server's wall clock is ahead of the median of the online servers, in ns. */
+    int64_t ahead;
+    unsigned differing_checks; /* The number of consecutive checks that found this server's clock wrong. */
     /* [any] Offsets from the monotonic clock: the time of the replicated streams, and this server's wall
      * clock when that was chosen. */
     _Atomic int64_t chosen, checked;
@@ -164,17 +166,19 @@ enum {
     REPORT_TROUBLE = 1,  /* The disk was slow, full or failing a moment ago, or the clock is wrong. */
     REPORT_ALL_LAG = 2,  /* Every replica counts as lagging. */
     REPORT_BALANCES = 4, /* The server has `balance_leaders`, and the fields below `flags` are valid. */
-    REPORT_AT_LIMIT = 8, /* It has reached a storage limit. This only makes it review its idle groups. */
-    REPORT_FAILED = 16,  /* Its disk has refused a write, or hung, a moment ago. It implies REPORT_TROUBLE. */
+    /* The server has reached a storage limit. This only makes it review its idle groups. */
+    REPORT_AT_LIMIT = 8,
+    /* The server's disk has recently refused a write, or hung. This implies REPORT_TROUBLE. */
+    REPORT_FAILED = 16,
 };
 
-/* What a server has said about itself. It is immutable once it is in the table of servers. */
+/* A server's report about its own fitness. It is immutable once it is in the table of servers. */
 struct js_report {
     struct epoch_node dead; /* must be first */
     int64_t until;          /* monotonic: when it expires */
     uint8_t flags;
     uint32_t leads[JS_LEAD_KINDS];
-    uint32_t pause_s; /* for which an operator's step-down still stops the balancing */
+    uint32_t pause_s; /* The seconds for which an operator's step-down still pauses the balancing. */
     raft_id turn;     /* from the meta leader: the server that may move one leader now, or 0 */
     size_t lag_count;
     uint64_t lags[]; /* the keys of its lagging streams, sorted */
@@ -183,11 +187,12 @@ struct js_report {
 /* Invariant: `disk_fails` implies that `trouble_until` lies ahead. */
 struct js_fitness {
     pthread_mutex_t lock;
-    struct js_lag *lags;    /* [any] under the lock */
-    atomic_bool disk_fails; /* [any] It hangs, fails or is full now, so this server gives up what it leads. */
+    struct js_lag *lags; /* [any] under the lock */
+    /* [any] The disk hangs, fails or is full now, so this server gives up what it leads. */
+    atomic_bool disk_fails;
     unsigned stalled_checks; /* as in struct js_disk_state */
-    unsigned bad_checks;     /* in a row, at which it was full or had failed */
-    unsigned failed_jobs;    /* at the last check */
+    unsigned bad_checks;     /* The number of consecutive checks at which the disk was full or had failed. */
+    unsigned failed_jobs;    /* js_disk_state.failed_jobs at the last check. */
     atomic_bool has_closed;  /* [any] The last review has met a group whose log is closed. */
     int64_t trouble_until, failed_until;
     bool has_reported; /* The others have a report that is not empty, or the groups await a review. */
@@ -201,7 +206,8 @@ struct js_balance {
     size_t last_turn;             /* an index in the table of servers */
 };
 
-/* Judges this server, publishes its report, and has the groups reviewed. Call it once a second. */
+/* Checks this server's fitness, publishes its report, and starts a review of the groups. Call it once a
+ * second. */
 void js_fitness_check(struct js_cluster *);
 /* Takes another server's report. */
 void js_fitness_receive(struct js_cluster *, slice body);
@@ -209,7 +215,8 @@ void js_fitness_receive(struct js_cluster *, slice body);
 bool js_fitness_review(struct js_cluster *);
 /* [shard] Returns whether that member can serve the group. */
 bool js_group_member_can_serve(const struct js_cluster *, const struct raft_group *, raft_id);
-/* [shard] Returns whether another member can. For a leader, that member must also have its log. */
+/* [shard] Returns whether another member can serve the group. If this server leads, that member must also be
+ * caught up with its log. */
 bool js_group_has_able_peer(const struct js_cluster *, const struct raft_group *);
 /* These add the balancing's fields to this server's report, and act on those of any report. */
 void js_balance_write(struct js_cluster *, struct js_report *);
@@ -230,9 +237,9 @@ struct js_meta_group {
     bool boots;              /* the group had no files at startup */
     unsigned unheard_checks; /* seconds for which servers have been connected, and none has replied */
     int64_t size_checked;
-    uint64_t saved;    /* index of the last snapshot */
-    int64_t saved_at;  /* its Unix time in ns, if it was saved since startup */
-    int64_t save_took; /* ns, or 0 */
+    uint64_t saved;    /* The log index of the last snapshot. */
+    int64_t saved_at;  /* The Unix time of the last snapshot in ns, if one was saved since startup. */
+    int64_t save_took; /* How long the last snapshot took in ns, or 0. */
 };
 /* Opens or bootstraps the meta group. Returns 0 or -errno. */
 int js_meta_open(struct js_cluster *, unsigned expected);
@@ -273,24 +280,26 @@ bool js_hub_leads(const struct js_cluster *);
 #define JS_KEPT_OUT_TEXT "JetStream is disabled, because the store belongs to another cluster"
 
 struct js_hello {
-    raft_id server, id, leader; /* 0: the server has no ID, or no leader */
-    raft_id cluster;            /* the hash of its cluster's name */
+    /* The sender, its cluster ID and its leader. `id` and `leader` are 0 if it has none. */
+    raft_id server, id, leader;
+    raft_id cluster; /* the hash of its cluster's name */
     uint64_t term;
-    int64_t until; /* monotonic */
+    int64_t until; /* The monotonic time at which the hello expires. */
     bool blank;    /* the server has neither an ID nor a stream */
     bool logged;
-    bool disjoint; /* its meta group and ours share no member */
-    bool founded;  /* it is a member of a founded group */
-    bool lists_us; /* that group has this server */
-    bool moved;    /* it runs on another volume than we have recorded */
-    bool recalls;  /* it has an ID, and has recorded another volume for this server; see rule 12 */
-    bool behind;   /* it has a leader, in a term before that of our last entry */
+    bool disjoint; /* The sender's meta group and ours share no member. */
+    bool founded;  /* The sender is a member of a founded group. */
+    bool lists_us; /* The sender's group lists this server as a member. */
+    bool moved;    /* The sender runs on another volume than the one that this server has recorded. */
+    /* The sender has an ID, and has recorded another volume for this server; see rule 12 in cluster_id.c. */
+    bool recalls;
+    bool behind; /* The sender has a leader, in a term before that of our last entry. */
 };
 struct js_identity {
     raft_id id; /* eight characters, like a server's; 0: none yet */
     bool kept_out;
-    bool ran_elsewhere;         /* see rule 10 */
-    struct raft_peers rejoined; /* the group to which this server yields by rule 9 */
+    bool ran_elsewhere;         /* The store has run elsewhere; see rule 10 in cluster_id.c. */
+    struct raft_peers rejoined; /* The group to which this server yields; see rule 9 in cluster_id.c. */
     raft_id rejoined_ids[RAFT_PEERS_MAX];
     int64_t join_at; /* when this server comes online although no quorum has stated its ID */
     struct sub *sub;
@@ -300,12 +309,13 @@ struct js_identity {
 /* Reads the ID and subscribes, before the meta group opens. Returns 0 or -errno. */
 int js_identity_open(struct js_cluster *);
 void js_identity_close(struct js_cluster *);
-/* Passes the ID and the members on. Call it after the meta group has opened, and when its members change. */
+/* Passes the cluster ID and the members to js_cluster_options.identified. Call it after the meta group has
+ * opened, and when its members change. */
 void js_identity_report(const struct js_cluster *);
 /* Returns whether this server may come online, and otherwise requests the others' IDs. */
 bool js_identity_may_join(struct js_cluster *, bool connected);
-/* Handles a hello. Returns true if this server has no leader, and may join without a further request. So a
- * reply never causes the next request. */
+/* Handles a hello. Returns true if this server has no leader, and may join without requesting further hellos.
+ * The second condition keeps a reply from causing the next request. */
 bool js_identity_receive(struct js_cluster *, const struct internal_msg *);
 /* Sends a hello if the meta group's next message, on that subject, needs one. */
 void js_identity_precede(struct js_cluster *, slice subject);
@@ -340,14 +350,15 @@ struct js_volumes {
     bool is_clone;    /* this server is no member yet, and another one runs on its volume */
     int64_t state_at; /* no hello is requested before this time */
 };
-/* Returns 0 or -errno. */
+/* Reads the recorded volumes of the members. Returns 0 or -errno. */
 int js_volumes_open(struct js_cluster *);
 /* Writes the part of a hello that follows its members, and returns its size. */
 size_t js_volumes_write(const struct js_cluster *, const raft_id *members, size_t count, uint8_t *out);
-/* Reads that part, which may be empty. `own_place` is this server's among the members, or SIZE_MAX. Returns
- * true if the sender needs a hello. */
+/* Reads the part of a hello that follows its members, which may be empty. `own_place` is this server's
+ * position among those members, or SIZE_MAX. Returns true if the sender needs a hello. */
 bool js_volumes_read(struct js_cluster *, raft_id sender, slice part, size_t own_place);
-/* Return whether that part contradicts our record of the sender's volume, or this server's own volume. */
+/* These return whether that part of a hello contradicts our record of the sender's volume, or this server's
+ * own volume. */
 bool js_volumes_sender_differs(const struct js_cluster *, raft_id sender, slice part);
 bool js_volumes_own_differs(const struct js_cluster *, slice part, size_t own_place);
 
@@ -375,7 +386,7 @@ struct js_cluster {
     struct net_timer look;
 };
 
-/* [API loop] Checks in the next turn whether this server can come online, unless it is. */
+/* [API loop] Checks in the next turn whether this server can come online, unless it is online already. */
 void js_cluster_look_now(struct js_cluster *);
 /* Converts a group's configuration to that of its Raft node. The result points into the argument. */
 struct raft_node_config js_group_node_config(const struct js_group_config *);

@@ -16,9 +16,10 @@
 #define CHECK_SIZE (60 * NS_PER_SECOND)
 #define ADVISORY   "io.nats.jetstream.advisory.v1.domain_leader_elected"
 #define CAMPAIGNS  5u
-#define LEAST_BOOT 2u /* servers: a group of one would never learn of the others */
+/* The smallest initial size of the meta group. A group of one server would never learn of the others. */
+#define LEAST_BOOT 2u
 
-/* ---- who leads ---- */
+/* ---- changes of leader ---- */
 
 void js_meta_request_statsz(const struct js_cluster *c)
 {
@@ -64,7 +65,8 @@ static void log_leader(const struct js_cluster *c, raft_id leader)
                 LOG_SLICE(p->cluster));
 }
 
-/* The leader asks for fewer servers than were expected, when all are known and some have no JetStream. */
+/* Makes the leader lower the group's expected size, once all expected servers are online and some of them
+ * have no JetStream. */
 static void check_size(struct js_cluster *c)
 {
     struct raft_status s;
@@ -89,7 +91,7 @@ static void report_leader(struct js_cluster *c)
     if (m->led && s.leading == m->leads && s.leader == m->leader)
         return;
     if (s.leader == c->self && !s.leading)
-        return; /* it has to catch up with its own log first */
+        return; /* This server is elected, but has to apply its own log before it leads. */
     m->led = true;
     m->leads = s.leading;
     m->leader = s.leader;
@@ -181,8 +183,8 @@ static void on_refused(void *ctx, slice data, enum raft_rc why)
 
 /* ---- the first leader ---- */
 
-/* A new group expects as many servers as the configuration names routes. Some of them may have no JetStream.
- */
+/* Lowers the expected size of a new group to the number of servers with JetStream. A new group expects as
+ * many servers as the configuration names routes, and some of those may have no JetStream. */
 static void expect_fewer(struct js_cluster *c, const struct raft_status *s)
 {
     const struct js_peers *all = js_cluster_peers(c);
@@ -206,8 +208,9 @@ static void campaign_within(struct js_cluster *c, int64_t least, int64_t most)
     net_arm(c->api_loop, &c->meta.campaign, c->api_loop->now + wait, campaign, c);
 }
 
-/* Soon after the start, and again when two servers shared the votes: a new group need not wait as long as one
- * whose leader may only be slow. Later elections come by themselves. */
+/* Campaigns soon after the start of a new group, and again after a split vote, at most CAMPAIGNS times. A new
+ * group need not wait for the election timeout, which allows for a leader that is only slow. Later elections
+ * follow that timeout. */
 static void campaign(void *ctx)
 {
     struct js_cluster *c = ctx;
@@ -219,7 +222,8 @@ static void campaign(void *ctx)
     campaign_within(c, NS_PER_SECOND, 2 * NS_PER_SECOND);
 }
 
-/* Servers with different system accounts connect, but none of their JetStream traffic passes. */
+/* Returns whether other servers are connected, but no event of theirs has arrived. Servers with different
+ * system accounts connect, but none of their JetStream traffic passes. */
 static bool hears_no_connected_server(const struct js_cluster *c)
 {
     return js_cluster_peers(c)->count == 1 && c->options.connected(c->options.connected_ctx);
@@ -262,14 +266,14 @@ void js_meta_campaign(struct js_cluster *c)
     campaign_within(c, RAFT_CAMPAIGN_MIN, RAFT_CAMPAIGN_MAX);
 }
 
-/* Who answers a heartbeat becomes a member; the next one may be a second away. */
+/* A server becomes a member by replying to a heartbeat, and the next regular one may be a second away. */
 void js_meta_heartbeat(struct js_cluster *c)
 {
     if (c->meta.group != NULL)
         js_group_event(c->meta.group, (struct raft_event){.type = RAFT_EV_HEARTBEAT});
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 static bool has_members(const struct js_cluster *c)
 {
@@ -313,7 +317,7 @@ void js_meta_close(struct js_cluster *c)
 {
     net_disarm(c->api_loop, &c->meta.watch);
     net_disarm(c->api_loop, &c->meta.campaign);
-    c->meta.group = NULL; /* its loop closes it */
+    c->meta.group = NULL; /* The API loop's Raft shard closes the group. */
 }
 
 struct raft_group *js_cluster_meta(const struct js_cluster *c)
@@ -323,10 +327,11 @@ struct raft_group *js_cluster_meta(const struct js_cluster *c)
 
 #define NO_LEADER_TEXT "JetStream has not established contact with a meta leader"
 
-/* Both count seconds, and are far above what a restart or a busy disk takes. */
+/* Both values count seconds, and are far above what a restart or a busy disk takes. */
 enum { CHECKS_TO_EXPLAIN = 15, CHECKS_TO_FAIL_DISK = 10 };
 
-/* Returns false unless a new cluster lacks some of its servers. */
+/* Writes a health text about the servers that a new cluster waits for. Returns whether the text applies,
+ * because the cluster is new and lacks some of its servers. */
 static bool explain_founding(const struct js_cluster *c, const struct raft_status *s,
                              char text[JS_HEALTH_TEXT])
 {
@@ -351,7 +356,8 @@ const char *js_cluster_health_error(const struct js_cluster *c, char text[JS_HEA
         return "JetStream meta layer is not running";
     if (c->identity.kept_out)
         return JS_KEPT_OUT_TEXT;
-    if (c->fitness.stalled_checks >= CHECKS_TO_FAIL_DISK) /* It counts toward no quorum. */
+    /* A server with a stalled disk counts toward no quorum. */
+    if (c->fitness.stalled_checks >= CHECKS_TO_FAIL_DISK)
         return "JetStream's disk has not completed a write for ten seconds";
     if (s.leader == 0 && s.pindex > 0 && c->meta.unheard_checks >= CHECKS_TO_EXPLAIN)
         return NO_LEADER_TEXT
@@ -370,7 +376,8 @@ const char *js_cluster_health_error(const struct js_cluster *c, char text[JS_HEA
     return js_group_explain(c, c->meta.group, "JetStream is not current with the meta leader", text);
 }
 
-/* Requests are not queued here; the log waits for its next snapshot. */
+/* Writes the fields about pending work. The request counts are always 0, because midge does not queue
+ * requests here. `snapshot` shows the part of the log that no snapshot covers yet. */
 static void put_waiting(const struct js_cluster *c, const struct raft_status *s, struct codec_json_writer *w)
 {
     static const char *const none[] = {"pending", "pending_requests", "pending_infos"};

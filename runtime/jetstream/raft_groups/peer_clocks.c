@@ -10,8 +10,9 @@
 #define TOLERANCE (10 * NS_PER_SECOND)
 
 enum {
-    CHECKS_TO_CONFIRM = 3, /* checks in a row, with new events between them */
-    CLOCKS_MAX = 64        /* more servers add nothing to the median */
+    /* The consecutive checks, with new events between them, that confirm a wrong clock. */
+    CHECKS_TO_CONFIRM = 3,
+    CLOCKS_MAX = 64 /* The most clocks that the median is taken from. */
 };
 
 static bool agree(int64_t a, int64_t b)
@@ -19,8 +20,9 @@ static bool agree(int64_t a, int64_t b)
     return llabs(a - b) <= TOLERANCE;
 }
 
-/* A report from before a step of this server's clock proves nothing: the peer may have had the same wrong
- * time then, and have been corrected or stopped since. */
+/* Returns whether the peer's clock confirms this server's. A report from before a step of this server's clock
+ * proves nothing: the peer may have had the same wrong time then, and have been corrected or stopped
+ * since. */
 static bool confirms(const struct js_peer *p, int64_t own)
 {
     return p != NULL && p->has_clock && agree(p->clock, own) && agree(p->own_clock, own);
@@ -98,7 +100,8 @@ static void log_difference(const struct js_cluster *c)
 /* The clocks of this server and its peers. */
 struct tally {
     int64_t own, clocks[CLOCKS_MAX];
-    size_t count, agreeing; /* with `own`; both include this server */
+    /* The number of clocks, and how many of them agree with `own`. Both include this server. */
+    size_t count, agreeing;
 };
 
 static void add_clocks(const struct js_cluster *c, struct tally *t, bool online)
@@ -145,12 +148,14 @@ void js_clocks_trust_own(struct js_cluster *c)
     atomic_store(&c->clocks.checked, own);
 }
 
-/* Returns the median. Sets *count to the number of clocks that it rests on. */
+/* Compares this server's clock with its peers', and updates the count of differing checks and the cluster's
+ * time. Returns the median clock, and sets *count to the number of clocks that it was taken from. */
 static int64_t compare(struct js_cluster *c, int64_t own, size_t *count)
 {
     struct tally t = {.own = own, .clocks = {own}, .count = 1, .agreeing = 1};
     add_clocks(c, &t, true);
-    if (t.count == 2 && !agree(t.clocks[0], t.clocks[1])) /* The last reports of the others break the tie. */
+    /* The last reports of the offline servers break the tie. */
+    if (t.count == 2 && !agree(t.clocks[0], t.clocks[1]))
         add_clocks(c, &t, false);
     qsort(t.clocks, t.count, sizeof t.clocks[0], compare_clocks);
     int64_t median = t.clocks[(t.count - 1) / 2];
@@ -176,8 +181,9 @@ static void notified(void *ctx)
     (void)ctx;
 }
 
-/* The publishes that have waited for the time are stored before a handover. Of two clocks, either may be the
- * wrong one. */
+/* When the time becomes known, the handover waits for the next check, so that the publishes that have waited
+ * for the time are stored first. With only two clocks there is no handover, because either may be the wrong
+ * one. */
 void js_clocks_check(struct js_cluster *c)
 {
     size_t count;
@@ -186,7 +192,7 @@ void js_clocks_check(struct js_cluster *c)
     int64_t median = compare(c, own, &count);
     if (!was_known && js_cluster_time(c, own).known && c->options.time_is_known != NULL)
         (void)net_gather(c->options.loops, c->options.time_is_known, notified,
-                         c->options.meta_ctx); /* or their next tick */
+                         c->options.meta_ctx); /* On failure the shards notice it at their next tick. */
     else if (js_clocks_differ(c) && count > 2 && !agree(own, median))
         hand_over(c, median);
 }

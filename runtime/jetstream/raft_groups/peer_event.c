@@ -77,7 +77,7 @@ static const struct codec_json_field whole_rows[] = {
 static const struct codec_json_table whole_table =
     CODEC_JSON_TABLE("server.ServerStatsMsg", struct event_document, whole_rows);
 
-/* At its end the server speaks of itself and nothing else. */
+/* The body of a SHUTDOWN or LAMEDUCK event, which is only the server object. */
 struct bare {
     void *memory;
     struct event_server server;

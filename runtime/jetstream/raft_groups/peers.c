@@ -9,19 +9,19 @@
 #include <stdlib.h>
 
 #define CHECK_EVERY (90 * NS_PER_SECOND)
-#define SILENT      (150 * NS_PER_SECOND) /* then it is gone */
+#define SILENT      (150 * NS_PER_SECOND) /* A server that has been silent for this long counts as offline. */
 
 enum {
     LETTERS_MAX = 16384,
-    PEERS_MAX = 4096, /* more are not remembered */
+    PEERS_MAX = 4096, /* The most servers that the table holds. */
 };
 #define LETTERS_BYTES ((size_t)64 << 20)
 
 enum tag { TAG_STATS, TAG_GONE, TAG_DUCK, TAG_FITNESS, TAGS };
 
-/* What readers see. */
+/* An immutable version of the table, which other loops read. */
 struct shown {
-    struct epoch_node dead; /* first */
+    struct epoch_node dead; /* Must be the first member. */
     struct js_peers peers;
     struct js_peer list[];
 };
@@ -34,7 +34,7 @@ struct known {
 };
 
 struct peer_table {
-    struct internal_sub box; /* first */
+    struct internal_sub box; /* Must be the first member. */
     struct js_cluster *cluster;
     struct account *account;
     struct sub *subs[TAGS];
@@ -84,7 +84,7 @@ const struct js_peers *js_peers_now(const struct peer_table *b)
     return &atomic_load_explicit(&b->shown, memory_order_acquire)->peers;
 }
 
-/* ---- what readers see ---- */
+/* ---- publishing the table ---- */
 
 static void free_retired(struct epoch_node *n)
 {
@@ -96,7 +96,8 @@ static void free_told(struct epoch_node *n)
     peer_event_free(CONTAINER_OF(n, struct peer_event, dead));
 }
 
-/* false without memory: they see what was before. */
+/* Publishes a new version of the table for other loops. Returns false on allocation failure, and they then
+ * keep seeing the previous version. */
 static bool show(struct peer_table *b)
 {
     struct epoch_reader *r = &b->cluster->api_loop->reader;
@@ -112,7 +113,7 @@ static bool show(struct peer_table *b)
     return true;
 }
 
-/* ---- what is known ---- */
+/* ---- updating the table ---- */
 
 static struct known *find(struct peer_table *b, raft_id id)
 {
@@ -182,7 +183,7 @@ static void on_stats(struct peer_table *b, const struct internal_msg *l)
     }
     struct known before = *k;
     *k = (struct known){.peer = peer, .told = told, .heard = b->cluster->api_loop->now};
-    if (!show(b)) { /* what readers may still see has to stay */
+    if (!show(b)) { /* The previous event must stay, because the published table still points into it. */
         *k = before;
         b->count -= before.peer.id == 0;
         peer_event_free(told);
@@ -235,7 +236,7 @@ static void set_offline(struct peer_table *b, struct known *k)
     if (show(b))
         notify_meta(b);
     else
-        k->peer.online = true; /* its silence tells it later */
+        k->peer.online = true; /* The periodic check of silent servers marks it offline later. */
 }
 
 void js_peers_linked(struct peer_table *b, raft_id id, bool there)
@@ -251,7 +252,7 @@ void js_peers_linked(struct peer_table *b, raft_id id, bool there)
         if (show(b))
             notify_meta(b);
         else
-            k->peer.online = false; /* its statistics tell it later */
+            k->peer.online = false; /* The server's next STATSZ marks it online. */
     }
 }
 
@@ -263,7 +264,7 @@ static void on_gone(struct peer_table *b, const struct internal_msg *l)
     struct known *k = find(b, js_peer_id(told->doc.server.name));
     if (k != NULL && l->tag == TAG_DUCK) {
         k->peer.lame_duck = true;
-        if (show(b)) /* Otherwise the next STATSZ publishes the change. */
+        if (show(b)) /* After a failure the next STATSZ publishes the change. */
             notify_meta(b);
     } else if (k != NULL) {
         k->ended |= slice_eq(k->peer.server_id, told->doc.server.id);
@@ -280,7 +281,7 @@ raft_id js_cluster_mark_peer(struct js_cluster *c, slice server_id, enum js_peer
         if (!slice_eq(p->server_id, server_id))
             continue;
         *(mark == JS_MARK_LEAVING ? &p->lame_duck : &p->evacuated) = true;
-        (void)show(b); /* Otherwise the next STATSZ publishes the change. */
+        (void)show(b); /* After a failure the next STATSZ publishes the change. */
         return p->id;
     }
     return 0;
@@ -309,9 +310,10 @@ static void check(void *ctx)
     net_arm(api_loop, &b->check, api_loop->now + CHECK_EVERY, check, b);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
-/* Ourselves, until our own statistics come by. */
+/* Adds an entry for this server, which serves until its own STATSZ event arrives. Returns false on allocation
+ * failure. */
 static bool add_self(struct peer_table *b)
 {
     const struct js_cluster_options *o = &b->cluster->options;
@@ -372,7 +374,7 @@ bool js_peers_listen(struct peer_table *b, struct account *system)
 
 static void box_gone(struct internal_sub *box)
 {
-    (void)box; /* its memory stays until the end */
+    (void)box; /* The queue is part of the table, which js_peers_free frees. */
 }
 
 void js_peers_close(struct peer_table *b)

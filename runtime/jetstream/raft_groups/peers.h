@@ -22,11 +22,12 @@ raft_id js_peer_id(slice server_name);
 /* Bits of the `flags` that a clustered server announces, far above the Go server's. */
 #define JS_PEER_CONSUMER_SETTINGS (UINT64_C(1) << 30)
 #define JS_PEER_MQTT_QUEUES       (UINT64_C(1) << 24)
-#define JS_PEER_LARGE_ENTRIES     (UINT64_C(1) << 25) /* it reads up to META_ENTRY_MAX */
-#define JS_PEER_TIER              (UINT64_C(1) << 26)
-#define JS_PEER_LAME_DUCK         (UINT64_C(1) << 27)
-#define JS_PEER_REPORTS_ABSENCE   (UINT64_C(1) << 28) /* see migration_note_absent */
-#define JS_PEER_PENDING           (UINT64_C(1) << 29)
+/* The server reads meta entries of up to META_ENTRY_MAX. */
+#define JS_PEER_LARGE_ENTRIES   (UINT64_C(1) << 25)
+#define JS_PEER_TIER            (UINT64_C(1) << 26)
+#define JS_PEER_LAME_DUCK       (UINT64_C(1) << 27)
+#define JS_PEER_REPORTS_ABSENCE (UINT64_C(1) << 28) /* see migration_note_absent */
+#define JS_PEER_PENDING         (UINT64_C(1) << 29)
 /* A server with JS_PEER_PENDING serves $SYS.REQ.SERVER.<id>.PENDING. The body is the `_R_` reply subject of a
  * request that it has imported into the system account. It replies "true" while the client waits, and "false"
  * after the request was answered or when the client has been gone for a while. */
@@ -41,9 +42,10 @@ struct js_peer {
     const slice *tags;
     size_t tag_count;
     bool online, lame_duck;
-    bool evacuated;  /* this process was evacuated, and is the last choice for a new replica */
-    bool jetstream;  /* it runs JetStream */
-    bool selectable; /* it has reported its JetStream limits, so streams may be placed on it */
+    /* The server's current process was evacuated, and is the last choice for a new replica. */
+    bool evacuated;
+    bool jetstream;  /* The server runs JetStream. */
+    bool selectable; /* The server has reported its JetStream limits, so streams may be placed on it. */
     bool binary_snapshots, account_nrg;
     bool consumer_settings; /* it supports ordering by key and dead letters */
     bool pending_requests;  /* it announces JS_PEER_PENDING */
@@ -52,21 +54,21 @@ struct js_peer {
     bool large_entries;     /* it announces JS_PEER_LARGE_ENTRIES */
     bool has_tier;          /* its configuration has a tier */
     bool has_clock;
-    int64_t clock;     /* its wall clock minus this server's monotonic clock, in ns */
-    int64_t own_clock; /* the same for this server's wall clock, when `clock` arrived */
+    int64_t clock;     /* The peer's wall clock minus this server's monotonic clock, in ns. */
+    int64_t own_clock; /* This server's wall clock minus its monotonic clock, in ns, when `clock` arrived. */
     /* Its configured limits, in bytes. */
     int64_t max_memory, max_storage;
     /* The bytes in use, and those reserved for streams with max_bytes. */
     uint64_t memory, storage, reserved_memory, reserved_storage;
-    int64_t reported_at; /* when those arrived, on this server's monotonic clock */
+    int64_t reported_at; /* The time at which the usage was reported, on this server's monotonic clock. */
     uint64_t ha_assets;  /* streams and consumers with more than one replica */
     int64_t max_ha_assets;
     unsigned api_level;
     const struct js_report *report; /* NULL while it reports nothing; see fitness.h */
 };
 
-/* Returns whether the server may get new replicas and leaderships. Info replies call the others offline. The
- * server may be NULL. */
+/* Returns whether the server may get new replicas and leaderships. Info replies show any other server as
+ * offline. The server may be NULL. */
 static inline bool js_peer_is_available(const struct js_peer *p)
 {
     return p != NULL && p->online && !p->lame_duck;

@@ -11,10 +11,10 @@
 struct traffic {
     struct table_link link;
     struct raft_group *group;
-    struct account *account; /* that carries it now: a reference */
+    struct account *account; /* A counted reference to the account that carries the group's traffic now. */
     uint64_t stream;         /* see js_stream_key */
     size_t len;
-    uint8_t owner[]; /* a name */
+    uint8_t owner[]; /* The name of the stream's account, of `len` bytes. */
 };
 
 struct traffic *js_traffic_new(slice owner, slice stream)
@@ -48,7 +48,8 @@ uint64_t js_traffic_stream(const struct js_wire *w, const struct raft_group *g)
     return s == NULL ? JS_NO_STREAM : s->stream;
 }
 
-/* Servers that were never heard of are not counted against it. */
+/* Returns whether all members support Raft traffic in the stream's account. A member that is not known yet
+ * counts as supporting it. */
 static bool all_can(const struct js_cluster *c, const struct raft_group *g)
 {
     const struct js_peers *known = js_cluster_peers(c);
@@ -71,7 +72,8 @@ static struct account *carrier(const struct js_wire *w, const struct traffic *s)
     return own ? accounts_find(t, owner) : w->account;
 }
 
-/* With new inboxes, so that nothing that is on its way in the other account is taken for an answer. */
+/* Moves the group's traffic to another account if the choice has changed. The group subscribes with new
+ * inboxes, so that no message in flight in the old account is taken for a reply. */
 static void reconsider(struct js_wire *w, struct traffic *s)
 {
     struct account *to = carrier(w, s), *from = s->account;

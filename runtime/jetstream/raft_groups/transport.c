@@ -13,16 +13,19 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#define LETTERS_MAX   ((size_t)1 << 20) /* more than that a network may lose */
+/* The most messages in a loop's queue. Further ones are dropped, which Raft tolerates like a network's
+ * loss. */
+#define LETTERS_MAX   ((size_t)1 << 20)
 #define LETTERS_BYTES ((size_t)512 << 20)
 
-#define BACKLOG_MIN 64 /* letters */
+#define BACKLOG_MIN 64 /* With more queued messages than this, the loop may count as lagging. */
 
 #define SHARED_MIN 16384 /* An outbox copies a smaller message faster than it shares it. */
 
 #define NONE UINT32_MAX
 
-/* The loops share a quarter of a memory limit, but each has room for the largest append. */
+/* Returns the byte limit of a loop's queue. The loops share a quarter of the memory limit, but each has room
+ * for the largest append. */
 static size_t queue_bytes(const struct net_loop *l)
 {
     const struct memory_budget *b = l->env->memory;
@@ -32,13 +35,14 @@ static size_t queue_bytes(const struct net_loop *l)
 }
 
 struct group_sub {
-    struct sub *sub;         /* NULL: unused */
-    struct account *account; /* in which it hears: a reference */
+    struct sub *sub;         /* NULL if the slot is unused. */
+    struct account *account; /* A counted reference to the account of the subscription. */
     struct raft_group *group;
-    uint32_t next; /* of those of the same hash, or unused */
+    uint32_t next; /* The index of the next slot in the same hash bucket, or in the free list. */
 };
 
-/* The ears are not in a base/table.h: they move when their array grows, so their chains hold indexes. */
+/* Returns the group's hash bucket. The subscriptions are not in a base/table.h, because they move when their
+ * array grows, so their chains hold indexes. */
 static size_t bucket_of(const struct raft_group *g)
 {
     uint64_t h = (uint64_t)(uintptr_t)g * UINT64_C(0x9e3779b97f4a7c15);
@@ -91,7 +95,7 @@ static void add(struct js_wire *w, struct raft_group *g, slice subject)
         put_back(w, i);
 }
 
-/* All of the group's, or (not empty) that of one subject. */
+/* Ends the group's subscription to `subject`, or all its subscriptions if that is empty. */
 static void drop(struct js_wire *w, const struct raft_group *g, slice subject)
 {
     for (uint32_t *at = &w->groups[bucket_of(g)]; *at != NONE;) {
@@ -169,7 +173,8 @@ static void wire_forget(void *ctx, struct raft_group *g)
     forget_offline(ctx, g);
 }
 
-/* More letters wait than a quiet shard ever has, and the last one that was read is older than `since`. */
+/* Returns whether the loop lags in reading its queue: more messages wait than a quiet shard ever has, and the
+ * last one that was read arrived before `since`. */
 static bool wire_lags(void *ctx, int64_t since)
 {
     struct js_wire *w = ctx;
@@ -194,7 +199,7 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
     return true;
 }
 
-/* ---- the way to the others ---- */
+/* ---- coming online ---- */
 
 static void join(struct raft_group *g)
 {
@@ -209,7 +214,7 @@ void js_wire_join(struct js_wire *w, struct raft_group *g)
         return;
     }
     if (!ARRAY_RESERVE(w->offline, w->offline_cap, w->offline_count + 1, 8)) {
-        join(g); /* too early, which costs it an election at the most */
+        join(g); /* Without memory the group joins too early, which costs it one election at most. */
         return;
     }
     w->offline[w->offline_count++] = g;
@@ -221,7 +226,7 @@ void js_wire_online(struct js_wire *w)
         join(w->offline[--w->offline_count]);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 bool js_wire_open(struct js_wire *w, struct js_cluster *c, unsigned loop)
 {
@@ -242,7 +247,7 @@ bool js_wire_open(struct js_wire *w, struct js_cluster *c, unsigned loop)
 
 static void box_gone(struct internal_sub *box)
 {
-    (void)box; /* its memory stays until the end */
+    (void)box; /* The queue is part of the transport, which js_cluster_free frees. */
 }
 
 void js_wire_close(struct js_wire *w)

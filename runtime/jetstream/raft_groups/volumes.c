@@ -3,7 +3,7 @@
  * A hello (cluster_id.c) ends with its sender's volume, whether the sender has compared its streams with the
  * current assignments, and the volume that it has recorded for each member. A record changes only after that
  * comparison. A hello precedes each entry of the leader, so a server learns that it last ran on another
- * volume before it applies what clients have requested of that one. */
+ * volume before it applies what clients have requested of the server on that volume. */
 #include "jetstream/raft_groups/manager_private.h"
 
 #include "jetstream/directory/root.h"
@@ -24,8 +24,8 @@ static size_t find(const struct js_volumes *v, raft_id server)
     return at;
 }
 
-/* The file is an array of records, whose fields are text. A damaged one makes its server more careful, and is
- * replaced. */
+/* The file is an array of records, whose fields are text. A damaged record only makes the server that it
+ * describes more careful, and is then replaced. */
 int js_volumes_open(struct js_cluster *c)
 {
     struct js_volumes *v = &c->volumes;

@@ -1,10 +1,11 @@
 /* Remembers what a source has copied from origins that were replaced since, because a restore can bring those
  * messages back: a backup is restored twice, or after an application has created the stream again.
  *
- * A FACT_FORMER lists these origins, the newest first. A missing record repeats copies and loses none. */
+ * A FACT_FORMER lists these origins, the newest first. Without a record, messages may be copied twice, but
+ * none is lost. */
 #include "jetstream/source/source_private.h"
 
-#define FORMER_MAX 16 /* origins of one source */
+#define FORMER_MAX 16 /* The most former origins that are remembered for one source. */
 
 struct former {
     slice identity;

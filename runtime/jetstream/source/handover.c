@@ -14,27 +14,32 @@
 #include <midge/subject.h>
 #include <stdlib.h>
 
-#define PREDECESSORS_MAX 1024               /* of one origin */
-#define FINISHED_MAX     16                 /* of one origin */
-#define FINISHED_BYTES   16384              /* of their list; a missing entry repeats copies and loses none */
-#define DELETE_RETRY     INT64_C(500000000) /* ns; it doubles with every fifth attempt, up to two minutes */
+#define PREDECESSORS_MAX 1024 /* The most predecessors of one origin. */
+/* The most finished predecessors that are listed for one origin. */
+#define FINISHED_MAX 16
+/* The size limit of that list. Without an entry, messages may be copied twice, but none is lost. */
+#define FINISHED_BYTES 16384
+/* The delay before a delete request is repeated, in ns. It doubles with every fifth attempt, up to two
+ * minutes. */
+#define DELETE_RETRY INT64_C(500000000)
 
 struct predecessor {
     struct predecessor *next;
     struct codec_out name, identity;
     struct codec_out deletes[2]; /* subjects of the requests that delete its consumers; empty: none is due */
-    bool durable; /* its consumer does not expire, so the first of those requests is repeated until it has a
-                     reply */
-    void *reply;  /* the subscription for that reply, or NULL */
+    /* The predecessor's consumer does not expire, so the request `deletes[0]` is repeated until it has a
+     * reply. */
+    bool durable;
+    void *reply; /* the subscription for that reply, or NULL */
     uint32_t reply_tag;
     unsigned attempts;
     int64_t retry_at;
     const struct sourcing *all;
     bool has_position;
-    bool unattached; /* it never had a consumer, and `baseline` is valid */
+    bool unattached; /* The predecessor never had a consumer, and `baseline` is valid. */
     struct baseline baseline;
-    bool erased;         /* the history no longer has its facts */
-    uint64_t start, seq; /* it has copied its messages after `start`, through `seq` */
+    bool erased;         /* The stream's history no longer has the predecessor's facts. */
+    uint64_t start, seq; /* The predecessor has copied the origin's messages after `start`, through `seq`. */
     uint64_t finished;   /* the origin awaits no ack through this sequence */
     int64_t latest;      /* no message up to `seq` is newer */
 };
@@ -124,7 +129,8 @@ static struct handover *open_handover(struct sourcing *s, slice origin)
     return NULL;
 }
 
-/* Takes over the predecessor, and frees it unless it is `complete` and can be added. */
+/* Takes ownership of the predecessor, and adds it to its origin's handover. Frees it and returns false if it
+ * is not `complete` or cannot be added. */
 static bool add_predecessor(struct sourcing *s, struct predecessor *p, bool complete)
 {
     struct handover *h = complete ? open_handover(s, origin_of(&p->name)) : NULL;
@@ -186,7 +192,8 @@ static void locate(const struct sourcing *s, struct predecessor *p)
     p->latest = at.times.latest;
 }
 
-/* The facts may come from a client's backup, which must not make the server send other requests. */
+/* Returns whether the subject is a request to delete a source's consumer. The subject may come from a
+ * client's backup, which must not make the server send other requests. */
 static bool deletes_a_source_consumer(slice subject)
 {
     slice last[4] = {{0}};
@@ -301,7 +308,8 @@ static bool record_finished(const struct sourcing *s, const struct handover *h)
     return ok;
 }
 
-/* Returns false if a later turn has to go on. An update may have brought a predecessor back. */
+/* Records the finished predecessors and erases their facts, except for one that an update has made a source
+ * again. Returns false if a later turn has to continue. */
 static bool erase_facts(const struct sourcing *s, struct handover *h)
 {
     if (h->first != NULL && !h->first->erased && !record_finished(s, h))
@@ -315,7 +323,8 @@ static bool erase_facts(const struct sourcing *s, struct handover *h)
     return true;
 }
 
-/* Cancels the deletion of the consumer that `in` uses, or of all on allocation failure. */
+/* Cancels the deletion of the consumer that `in` uses. On allocation failure it cancels all deletions of the
+ * handover. */
 static void keep_consumer(struct handover *h, const struct upstream *in)
 {
     struct codec_out own = js_out();
@@ -353,7 +362,8 @@ static void repeat_delete(struct sourcing *s, struct predecessor *p, int64_t now
     sourcing_wake(s, p->retry_at);
 }
 
-/* Returns false while a request has no reply. */
+/* Sends the requests that delete the predecessors' consumers. Returns false while a request still needs a
+ * reply. */
 static bool delete_consumers(struct sourcing *s, struct handover *h, bool leaving, int64_t now)
 {
     bool done = true;

@@ -5,7 +5,8 @@
 #include "jetstream/config/js_time.h"
 #include "jetstream/source/problems.h"
 
-#define UNREACHABLE_AFTER (15 * NS_PER_SECOND) /* ns without a message or heartbeat */
+/* An origin counts as unreachable after this many ns without a message or heartbeat. */
+#define UNREACHABLE_AFTER (15 * NS_PER_SECOND)
 
 const char *upstream_problem(const struct upstream *in, int64_t now)
 {

@@ -14,7 +14,7 @@ static void put_hash(struct codec_out *out, slice of)
     codec_out_put(out, slice_make(hash, HASH_LEN));
 }
 
-/* The sides of all transforms, with a form feed between them. */
+/* Appends the source filters of all transforms, or their `destinations`, separated by form feeds. */
 static void put_sides(struct codec_out *out, const struct stream_source *c, bool destinations)
 {
     const struct subject_mapping *m = c->subject_transforms.items;
@@ -72,7 +72,8 @@ bool sourcing_track(struct stream *stream)
     return ok;
 }
 
-/* The stream that is filled, as every server of it knows it. */
+/* Appends the name, account and domain of the stream that is being filled, which are the same on all its
+ * servers. */
 static void put_own_name(const struct sourcing *s, const struct stream_config *config, struct codec_out *out)
 {
     codec_out_put(out, config->name);
@@ -106,7 +107,7 @@ bool source_consumer_name(const struct sourcing *s, const struct stream_config *
     return ok && codec_out_ok(out);
 }
 
-/* Prefixes may end in a dot, too: two of them are one. */
+/* Appends the text, and collapses consecutive dots, because an API prefix may end in a dot. */
 static void put_joined(struct codec_out *out, slice text)
 {
     for (size_t i = 0; i < text.len; i++) {

@@ -12,9 +12,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define NEAR        10   /* messages behind the end */
-#define FAR         1000 /* messages behind the end at which a mirror is no longer near */
-#define STALLS_TOLD 3    /* heartbeats in a row that say so */
+#define NEAR        10   /* A mirror counts as nearly current with fewer pending messages than this. */
+#define FAR         1000 /* A nearly current mirror stops counting as such at this many pending messages. */
+#define STALLS_TOLD 3    /* The consecutive heartbeats that report a stall before it is logged as an error. */
 
 /* ---- headers ---- */
 
@@ -24,13 +24,14 @@ static slice without_foreign(struct sourcing *s, enum copy_kind kind, slice hdr)
     struct codec_out *out = &s->hdr[0];
     out->len = 0;
     bool any = copy_header_lines(out, kind, hdr, NULL);
-    if (!codec_out_ok(out)) /* has_memory refuses the message. */
+    if (!codec_out_ok(out)) /* The caller's has_memory check then refuses the message. */
         return SLICE_EMPTY;
     /* "NATS/1.0" and an empty line are no headers. */
     return !any ? hdr : out->len <= sizeof "NATS/1.0\r\n\r\n" - 1 ? SLICE_EMPTY : codec_out_slice(out);
 }
 
-/* Nats-Stream-Source: <stream> <seq> <filter> <destination> <subject>[ <identity>] */
+/* Returns the headers with this field added, in the engine's buffer: "Nats-Stream-Source: <stream> <seq>
+ * <filter> <destination> <subject>[ <identity>]". */
 static slice with_source(struct upstream *in, slice hdr, uint64_t seq, slice subject)
 {
     struct sourcing *s = in->all;
@@ -54,7 +55,8 @@ static slice with_source(struct upstream *in, slice hdr, uint64_t seq, slice sub
     return codec_out_slice(out);
 }
 
-/* `hdr` is the result of with_source. */
+/* Returns the headers with the origin's time added, unless `time` is STORE_TIME_NONE. `hdr` must be the
+ * result of with_source. */
 static slice with_time(struct sourcing *s, slice hdr, int64_t time)
 {
     char number[24];
@@ -77,7 +79,8 @@ static slice transformed(struct upstream *in, slice subject)
         in->all->options.sink.random(in->all->options.sink.ctx, &random, sizeof random);
         out->len = 0;
         transform_apply(in->transforms[i], subject, random, out);
-        return out->len > 0 ? codec_out_slice(out) : subject; /* as in map_input */
+        /* An empty result keeps the subject, as in map_input. */
+        return out->len > 0 ? codec_out_slice(out) : subject;
     }
     return subject;
 }
@@ -161,13 +164,16 @@ static void refused(struct upstream *in, const struct js_failure *why, int64_t n
                    (const char *)in->config->name.ptr, (int)s->account.len, (const char *)s->account.ptr,
                    (int)stream.len, (const char *)stream.ptr, why->text);
     }
-    if (in->acknowledges) /* The origin keeps the messages that were stored until a flow control reply. */
+    /* The subscription stays, because the origin keeps the messages that were already stored here until it
+     * gets a flow control reply. */
+    if (in->acknowledges)
         upstream_pause(in, now);
     else
         upstream_retry(in, false, now);
 }
 
-/* What the origin has no more, or does not send, has no place in the mirror either. */
+/* Makes the mirror skip the sequences before the delivered message, which the origin no longer has or does
+ * not send. Returns false if the skip was not applied. */
 static bool skip_to(struct upstream *in, const struct codec_ack_reply *r, int64_t now)
 {
     const struct stream_entry e = {
@@ -210,9 +216,9 @@ static bool take_message(struct upstream *in, const struct codec_ack_reply *r, c
 {
     struct js_failure why = {0};
     if (r->delivered > 1 || (r->consumer_seq == in->delivery && r->stream_seq == in->seq &&
-                             r->timestamp == in->last.ts)) /* the same message again */
+                             r->timestamp == in->last.ts)) /* The delivery repeats a message. */
         return true;
-    if (r->consumer_seq != in->delivery + 1) { /* a delivery is missing, or the consumer began again */
+    if (r->consumer_seq != in->delivery + 1) { /* A delivery is missing, or the consumer has restarted. */
         upstream_retry(in, false, now);
         return true;
     }
@@ -247,14 +253,15 @@ static bool take_message(struct upstream *in, const struct codec_ack_reply *r, c
     upstream_advance(in, r->stream_seq, r->timestamp, true);
     in->delivery = r->consumer_seq;
     in->recreated = false;
-    in->unawaited &= r->timestamp <= in->attached_at; /* The origin has kept all later ones. */
+    /* The origin has kept all messages that it stored after the attachment. */
+    in->unawaited &= r->timestamp <= in->attached_at;
     in->full = NULL;
     note_lag(in, r->pending);
     clear_stall(in);
     return true;
 }
 
-/* ---- control ---- */
+/* ---- flow control and heartbeats ---- */
 
 static void put_number(struct codec_out *out, slice name, uint64_t value)
 {
@@ -288,7 +295,7 @@ void upstream_confirm(struct upstream *in)
         s->losses != stream_losses(s->options.stream))
         return;
     uint64_t coming =
-        stream_last_proposed(s->options.stream); /* less than once thought, when something was refused */
+        stream_last_proposed(s->options.stream); /* This can be below `in->safe` if a proposal was refused. */
     if (stream_visible(s->options.stream) < (coming < in->safe ? coming : in->safe) ||
         !stream_has_committed(s->options.stream, in->proposals))
         return;
@@ -314,7 +321,7 @@ static void on_flow_request(struct upstream *in, slice reply)
     in->flow_reply.len = 0;
     codec_out_put(&in->flow_reply, reply);
     if (!codec_out_ok(&in->flow_reply))
-        in->flow_reply.len = 0; /* it asks again by a heartbeat */
+        in->flow_reply.len = 0; /* The origin repeats its request in a heartbeat. */
     in->flow_delivery = in->delivery;
     in->flow_seq = in->seq;
     in->safe = stream_last_proposed(in->all->options.stream);
@@ -322,8 +329,9 @@ static void on_flow_request(struct upstream *in, slice reply)
     upstream_confirm(in);
 }
 
-/* The origin waits for an answer that we have given. Another one opens its window again; when that does not
- * help, the operator hears of it: an import is missing. */
+/* Handles a heartbeat which says that the origin still waits for a flow control reply. Another reply reopens
+ * its window. If that does not help after a few heartbeats, a warning is logged, because an import is then
+ * probably missing. */
 static void stalled(struct upstream *in, slice reply)
 {
     const struct sourcing *s = in->all;
@@ -331,7 +339,9 @@ static void stalled(struct upstream *in, slice reply)
     if (!is_flow_subject(in, reply))
         return;
     if (in->flow_reply.len > 0)
-        return; /* it has to wait: what it would remove is not safe here */
+        /* The origin has to wait, because the messages that the reply would let it remove are not durable
+         * here yet. */
+        return;
     if (!slice_eq(reply, codec_out_slice(&in->stalled))) {
         clear_stall(in);
         codec_out_put(&in->stalled, reply);
@@ -358,10 +368,10 @@ static void take_heartbeat(struct upstream *in, slice hdr, int64_t now)
     int n = snprintf(last, sizeof last, "%" PRIu64, in->delivery);
     if (codec_headers_get(hdr, SLICE_LIT("Nats-Last-Consumer"), &value) && value.len > 0 &&
         !slice_eq(value, slice_make(last, (size_t)n)))
-        upstream_renew(in, now); /* a delivery is missing, or the consumer began again */
+        upstream_renew(in, now); /* A delivery is missing, or the consumer has restarted. */
     else if (codec_headers_get(hdr, SLICE_LIT("Nats-Consumer-Stalled"), &value) && value.len > 0)
         stalled(in, value);
-    else if (in->check.step == CHECK_DONE || verify_idle(in, now)) { /* it has nothing to send */
+    else if (in->check.step == CHECK_DONE || verify_idle(in, now)) { /* The origin has nothing to send. */
         clear_stall(in);
         in->full = NULL;
         set_near(in, in->check.step == CHECK_DONE, 0);
@@ -384,6 +394,6 @@ bool upstream_receive(struct upstream *in, const struct sourcing_msg *l, int64_t
         return true;
     }
     if (!codec_ack_reply_read(l->reply, &r) || !slice_eq(r.consumer, codec_out_slice(&in->consumer)))
-        return true; /* of an earlier consumer */
+        return true; /* The message is from an earlier consumer. */
     return in->state != UPSTREAM_RUNNING || take_message(in, &r, l, now);
 }

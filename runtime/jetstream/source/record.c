@@ -1,5 +1,5 @@
-/* Records in the stream's history what no stored copy shows: where an upstream's consumer begins, a position
- * that has moved without a copy, and the identity of a mirror's origin. */
+/* Records in the stream's history what the stored messages do not show: where an upstream's consumer begins,
+ * a position that has advanced without a stored message, and the identity of a mirror's origin. */
 #include "jetstream/source/source_private.h"
 
 enum { ACKNOWLEDGES = 1, CONTINUES = 2, NAMES_STREAM = 4, TRIMMED = 8, START_IS_SPENT = 16, YIELDS = 32 };
@@ -98,8 +98,8 @@ bool sourcing_is_cut_off(const struct stream *stream)
     return stream_config(stream)->has_mirror && (standing_of(stream) & ORIGIN_ABSENT) != 0;
 }
 
-/* A source that begins again keeps its old record until it has a consumer, so that a restart repeats that
- * decision. */
+/* A source that restarts on a recreated origin keeps its old record until it has a consumer, so that a server
+ * restart repeats that decision. */
 void upstream_record(struct upstream *in)
 {
     if (!in->unrecorded || !codec_out_ok(&in->identity))

@@ -14,7 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* doubles with each timeout in a row: the origin may only be slow */
+/* The timeout of a request. It doubles with each consecutive timeout, because the origin may only be slow. */
 #define ANSWER_WAIT_MIN (5 * NS_PER_SECOND)
 #define ANSWER_WAIT_MAX (30 * NS_PER_SECOND)
 #define HEARTBEAT       NS_PER_SECOND
@@ -25,9 +25,11 @@
 #define API_INFO        "$JS.API.CONSUMER.INFO."
 #define API_DELETE      "$JS.API.CONSUMER.DELETE."
 #define METADATA_MAX    3
-/* Failures that count toward the backoff while the origin has no responders: it stays at a second. */
+/* The cap on the failure count while the origin has no responders, which keeps the backoff at about a
+ * second. */
 #define UNREACHABLE_FAILS 2
-#define PROBE_TIMEOUTS    2 /* in a row, after which the real consumer is tried without a probe */
+/* After this many consecutive timeouts, the real consumer is requested without a probe. */
+#define PROBE_TIMEOUTS 2
 
 static slice text_of(const struct codec_out *out)
 {
@@ -39,7 +41,7 @@ static void clear(struct codec_out *out)
     out->len = 0;
 }
 
-/* ---- what is asked for ---- */
+/* ---- the requested configuration ---- */
 
 static void start_at(struct consumer_config *c, uint64_t seq)
 {
@@ -69,9 +71,9 @@ static bool continue_predecessors(struct upstream *in, struct consumer_config *c
     return true;
 }
 
-/* Starts after the position, or else at the configured start. As in the Go server, a source that was added
- * to a stream in use may begin after the time of that stream's last message. A copy can have the very
- * timestamp of its original. */
+/* Sets the consumer to start after the upstream's position, or else at the configured start. As in the Go
+ * server, a source that was added to a stream in use may begin after the time of that stream's last message.
+ * That time is exclusive, because a copied message can have exactly the timestamp of its original. */
 static void choose_start(struct upstream *in, struct consumer_config *c)
 {
     const struct stream_source *o = in->config;
@@ -92,7 +94,8 @@ static void choose_start(struct upstream *in, struct consumer_config *c)
         start_when(c, newest);
 }
 
-/* One filter has its place in the subject of the request, several stand in the configuration. */
+/* Sets the consumer's filters. A single one becomes `filter_subject`, which also goes into the request's
+ * subject. Several become `filter_subjects`, with `several` as their storage. */
 static void choose_filters(const struct stream_source *o, struct consumer_config *c, slice *several)
 {
     const struct subject_mapping *m = o->subject_transforms.items;
@@ -149,7 +152,7 @@ static bool write_request(struct upstream *in, struct codec_out *out, slice *fil
         pairs[c.metadata.count++] = (struct codec_json_pair){SLICE_LIT(UNREAD_FROM_KEY), slice_str(start)};
     }
     choose_filters(o, &c, several);
-    *filter = c.filter_subject; /* of the configuration's memory */
+    *filter = c.filter_subject; /* The filter points into the source's configuration. */
     struct codec_json_writer w = codec_json_writer_on(out);
     codec_json_object(&w);
     codec_json_put_string(&w, "stream_name", o->name);
@@ -174,7 +177,8 @@ static void put_headers(const struct upstream *in, struct codec_out *hdr)
     codec_headers_end(hdr);
 }
 
-/* "PREFIX<stream>[.<consumer>[.<filter>]]" as the origin is reached. */
+/* Appends the subject "PREFIX<stream>[.<consumer>[.<filter>]]", with the origin's external API prefix if it
+ * has one. Returns false on allocation failure. */
 static bool name_request(const struct upstream *in, const char *prefix, slice consumer, slice filter,
                          struct codec_out *to)
 {
@@ -196,7 +200,7 @@ static bool name_request(const struct upstream *in, const char *prefix, slice co
     return ok && codec_out_ok(to);
 }
 
-/* ---- asking ---- */
+/* ---- sending requests ---- */
 
 /* Appends "DOMAIN.ACCOUNT_HASH.STREAM.CONSUMER." for a request on PREFIX.CONSUMER.VERB.STREAM[.CONSUMER]. The
  * domain is the second token of an external prefix, and otherwise "_". */
@@ -218,7 +222,8 @@ static void put_scope(const struct sourcing *s, slice request, slice consumer, s
     }
 }
 
-/* `consumer` may be empty if the request's subject ends with it. */
+/* Appends a new reply subject for the request. `consumer` may be empty if the request's subject ends with
+ * it. */
 static void name_reply(const struct sourcing *s, slice request, slice consumer, struct codec_out *reply)
 {
     codec_out_put(reply, SLICE_LIT("$JSC.R."));
@@ -231,7 +236,8 @@ static bool listen_for_answer(struct upstream *in, slice request, struct codec_o
 {
     const struct sourcing_sink *sink = &in->all->options.sink;
     slice consumer = text_of(&in->consumer);
-    if (in->level == LEVEL_PLAIN) /* Permissions cannot know its random suffix. */
+    /* The name's random suffix is left out, because permissions cannot name it. */
+    if (in->level == LEVEL_PLAIN)
         consumer.len = (size_t)((const uint8_t *)memrchr(consumer.ptr, '_', consumer.len) - consumer.ptr);
     name_reply(in->all, request, consumer, reply);
     if (!codec_out_ok(reply))
@@ -261,10 +267,10 @@ static int64_t answer_wait(const struct upstream *in)
 
 static void request_next(struct upstream *in, int64_t now);
 
-/* The subject of a request with one filter has the consumer's name, which is random for a probe. Permissions
- * or an import that name the real consumer do not let it pass. If that can be so, this function requests the
- * real consumer at once and returns true. An origin that replies to only that request is judged without a
- * probe. */
+/* Requests the real consumer in place of a probe that may be blocked, and returns true if it did. The subject
+ * of a request with one filter has the consumer's name, which is random for a probe, so permissions or an
+ * import that name the real consumer do not let it pass. An origin that replies only to the real request is
+ * verified without a probe. */
 static bool skip_probe(struct upstream *in, int64_t now)
 {
     const struct stream_source *o = in->config;
@@ -309,7 +315,8 @@ static void send_request(struct upstream *in, int64_t now)
     free(body.ptr);
 }
 
-/* $JS.M.<id>, or what the other account takes for us. */
+/* Chooses the deliver subject: $JS.M.<id> for a mirror or $JS.S.<id> for a source, with the external deliver
+ * prefix in place of $JS if there is one. A preconfigured consumer has its own subject. */
 static void choose_delivery(struct upstream *in)
 {
     const struct stream_source *o = in->config;
@@ -414,7 +421,7 @@ void upstream_remove_consumer(const struct upstream *in, const struct stream_con
         source_send_delete(in->all, superseded_subject(in));
 }
 
-/* ---- the answer ---- */
+/* ---- handling the reply ---- */
 
 struct refusal {
     int64_t err_code;
@@ -494,7 +501,7 @@ bool source_reply_is_final(slice reply)
     return is_final;
 }
 
-/* Its server is older: ask for less. */
+/* Repeats the request at a lower API level, because the origin's server is older. */
 static void lower_level(struct upstream *in, int64_t now)
 {
     if (in->level == LEVEL_IDENTITY)
@@ -522,13 +529,13 @@ static void refused(struct upstream *in, const struct answer *a, int64_t now)
     if (a->has_error && e == JS_ERR_CONSUMER_STREAM_IDENTITY_MISMATCH) {
         if (in->check.step == CHECK_DONE)
             upstream_diverged(in, "is another stream", now);
-        else /* it was replaced after the probe */
+        else /* The origin was replaced after the probe. */
             upstream_retry(in, true, now);
         return;
     }
     if (a->has_error && in->check.step == CHECK_PROBE &&
         (js_error_code(e) == 400 || e == JS_ERR_CONSUMER_NOT_FOUND)) {
-        in->check.step = CHECK_REREAD; /* an origin that allows no probe is judged without one */
+        in->check.step = CHECK_REREAD; /* An origin that allows no probe is verified without one. */
         request_next(in, now);
         return;
     }
@@ -551,7 +558,7 @@ static void refused(struct upstream *in, const struct answer *a, int64_t now)
         js_fail_text(&in->error, setup_error(in), "%s", "invalid consumer create response");
     }
     /* An election, or the deletion of the previous consumer, causes these errors for a moment. The table of
-     * problems reports a copy that stays stopped. */
+     * problems reports a mirror or source that stays stopped. */
     bool passes =
         in->error.error == JS_ERR_CLUSTER_NOT_AVAIL || in->error.error == JS_ERR_CONSUMER_NAME_EXIST;
     int level = in->error.error == before ? 0 : passes ? 1 : 2;
@@ -568,7 +575,8 @@ static void refused(struct upstream *in, const struct answer *a, int64_t now)
         upstream_retry(in, true, now);
 }
 
-/* The origin begins above what we have: so does the mirror. */
+/* Advances a mirror to the sequence after which the origin's consumer starts, if that is above the mirror's
+ * last. Returns false if the stream did not apply the change. */
 static bool follow_start(struct upstream *in, uint64_t delivered, int64_t now)
 {
     struct stream *stream = in->all->options.stream;
@@ -593,15 +601,17 @@ static int64_t origin_time(const struct answer *a)
     return a->has_ts ? js_time_ns(a->ts) : STORE_TIME_NONE;
 }
 
-/* The origin's sequence after which the consumer delivers. What a durable consumer has delivered without an
- * ack may never have arrived. Skipping it would acknowledge it with the next flow control reply. */
+/* Returns the origin's sequence after which the consumer delivers. For a durable consumer that is the ack
+ * floor: a delivery without an ack may never have arrived, and skipping it would acknowledge it with the next
+ * flow control reply. */
 static uint64_t start_of(const struct answer *a)
 {
     return takes_acks(a) && a->delivered.consumer_seq > 0 ? a->ack_floor.stream_seq : a->delivered.stream_seq;
 }
 
-/* A filtered mirror that has copied nothing can follow a recreated origin. It stays at sequence 0 when it
- * attaches again, as it would have without the interruption. */
+/* Returns whether this is a filtered mirror that has been attached, but has copied nothing. Such a mirror can
+ * follow a recreated origin. It stays at sequence 0 when it attaches again, as it would have without the
+ * interruption. */
 static bool awaits_first_match(const struct upstream *in)
 {
     const struct stream_source *o = in->config;
@@ -704,7 +714,7 @@ static void run(struct upstream *in, const struct answer *a, int64_t now)
     clear(&in->stalled);
     in->last_received = now;
     in->state = UPSTREAM_RUNNING;
-    in->at = now; /* when it is due to be heard of is known there */
+    in->at = now; /* check_silence computes the real deadline in the next turn. */
     in->delivery_tag = upstream_tag(in);
     in->deliveries = sink->subscribe(sink->ctx, text_of(&in->deliver), in->delivery_tag);
     if (in->deliveries == NULL)
@@ -758,7 +768,8 @@ static bool accept_consumer(struct upstream *in, const struct answer *a, int64_t
     return true;
 }
 
-/* Another server gives these errors in place of the origin's. */
+/* Returns whether the error means that the origin is absent, because another server gives it in the origin's
+ * place. */
 static bool means_absence(enum js_error e)
 {
     return e == JS_ERR_STREAM_NOT_FOUND || e == JS_ERR_STREAM_OFFLINE || js_error_code(e) == 503;

@@ -64,7 +64,8 @@ void rival_on_info(struct upstream *in, const struct sourcing_msg *m, int64_t no
                             .delivered = UINT64_MAX};
     if (now < r->counts_from)
         return;
-    if (delivered < r->delivered) /* It begins at 0 whenever its reader attaches again. */
+    /* The consumer's sequence restarts at 0 whenever its reader attaches again. */
+    if (delivered < r->delivered)
         r->delivered = delivered;
     if (acked <= r->delivered)
         return;

@@ -7,12 +7,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PACE              (2 * NS_PER_SECOND) /* between two requests */
-#define BACKOFF           (NS_PER_SECOND / 4) /* after the first failure; it doubles with each further one */
-#define DOUBLINGS         5                   /* of the backoff, which then stays at 8 s */
-#define PAUSE_MAX         (120 * NS_PER_SECOND)
-#define SILENCE           (3 * NS_PER_SECOND) /* without a word from the consumer: three heartbeats are missing */
-#define DURABLE_SILENCE   (10 * NS_PER_SECOND) /* the same where the consumer is not of our making */
+#define PACE (2 * NS_PER_SECOND) /* The minimum time between two requests of an upstream. */
+/* The delay after the first failure. It doubles with each further one. */
+#define BACKOFF (NS_PER_SECOND / 4)
+/* The most doublings of the backoff, which then stays at 8 s. */
+#define DOUBLINGS 5
+#define PAUSE_MAX (120 * NS_PER_SECOND)
+/* After this long without a delivery, three heartbeats are missing. */
+#define SILENCE (3 * NS_PER_SECOND)
+/* Replaces SILENCE for a preconfigured consumer, which this server has not created. */
+#define DURABLE_SILENCE   (10 * NS_PER_SECOND)
 #define JITTER_NS         UINT64_C(100000000)
 #define SLOTS_MAX         65535u
 #define REQUESTS_PER_TURN 256
@@ -37,7 +41,7 @@ void sourcing_wake(struct sourcing *s, int64_t at)
     s->options.sink.wake_at(s->options.sink.ctx, at);
 }
 
-/* 100 to 200 ms, so that many streams do not ask at once. */
+/* Returns a random delay of 100 to 200 ms, so that many streams do not send their requests at once. */
 static int64_t jitter(const struct sourcing *s)
 {
     uint64_t random;
@@ -53,7 +57,7 @@ static int64_t delay(const struct upstream *in, int64_t now)
     return (BACKOFF << (in->fails <= DOUBLINGS ? in->fails - 1 : DOUBLINGS)) + jitter(in->all);
 }
 
-/* ---- one intake ---- */
+/* ---- one upstream ---- */
 
 uint32_t upstream_tag(struct upstream *in)
 {
@@ -68,7 +72,7 @@ void upstream_unsubscribe(struct upstream *in, void **subscription)
     *subscription = NULL;
 }
 
-/* Nothing that still comes counts. */
+/* Ends the upstream's subscriptions, and invalidates their tags, so that queued messages are ignored. */
 static void stop(struct upstream *in)
 {
     upstream_unsubscribe(in, &in->answers);
@@ -170,14 +174,15 @@ static struct upstream *make_upstream(struct sourcing *s, const struct stream_so
     return NULL;
 }
 
-/* ---- all of them ---- */
+/* ---- the set of upstreams ---- */
 
 static struct upstream *find(const struct sourcing *s, slice name)
 {
     return names_get(&s->by_name, name);
 }
 
-/* One that nobody has. false without memory. */
+/* Sets *slot to an unused slot, and adds one if necessary. Returns false on allocation failure, or if there
+ * are SLOTS_MAX slots. */
 static bool free_slot(struct sourcing *s, size_t *slot)
 {
     while (s->first_free < s->count && s->slots[s->first_free] != NULL)
@@ -210,7 +215,8 @@ static bool same_start(const struct stream_source *a, const struct stream_source
            (!a->has_opt_start_time || js_time_cmp(a->opt_start_time, b->opt_start_time) == 0);
 }
 
-/* The one of that name goes on, or there is a new one. Of two sources that are the same one counts. */
+/* Marks the upstream of a configured mirror or source as wanted, after creating it if necessary. Of two equal
+ * sources only the first counts. Returns false on allocation failure. */
 static bool want(struct sourcing *s, const struct stream_source *c, bool mirror, int64_t now)
 {
     struct codec_out name = js_out();
@@ -265,7 +271,7 @@ static bool track(struct sourcing *s)
     return rc == STORE_OK;
 }
 
-/* A copy of the stream's configuration; NULL without memory. */
+/* Returns a clone of the stream's configuration, or NULL on allocation failure. */
 static struct stream_config *copy_config(const struct stream *stream)
 {
     struct stream_config *c = calloc(1, sizeof *c);
@@ -282,7 +288,8 @@ static void free_config(struct stream_config *c)
     free(c);
 }
 
-/* An upstream that is cut off cannot know its backlog. */
+/* Returns whether the origin may have messages that are not copied yet. An upstream that is cut off cannot
+ * know its backlog. */
 static bool may_lag(const struct upstream *in)
 {
     return in->has_backlog || in->fails > 0 || in->unanswered > 0;
@@ -313,8 +320,8 @@ static bool has_successor(const struct upstream *in)
     return false;
 }
 
-/* Those that the last configuration had and this one has not. true: there is another set of them than before.
- */
+/* Drops the upstreams that the old configuration had and the new one lacks. Returns true if the set of
+ * upstreams has changed. */
 static bool drop_unwanted(struct sourcing *s, const struct stream_config *old)
 {
     bool changed = false;
@@ -328,7 +335,8 @@ static bool drop_unwanted(struct sourcing *s, const struct stream_config *old)
                 warn_of_backlog(in);
             if (!handover_retire(in, old)) {
                 upstream_remove_consumer(in, old);
-                (void)source_erase_facts(s, codec_out_slice(&in->name)); /* or else the next start does */
+                /* After a failure the next start erases the facts. */
+                (void)source_erase_facts(s, codec_out_slice(&in->name));
             }
             drop(s, i);
         }
@@ -342,8 +350,8 @@ static int by_origin(const void *a, const void *b)
                      (*(struct upstream *const *)b)->config->name);
 }
 
-/* Sets shares_origin of every intake. One whose consumer changes its name by that asks again. Returns false
- * on allocation failure. */
+/* Sets shares_origin of every upstream. An upstream whose consumer gets another name as a result requests a
+ * new consumer. Returns false on allocation failure. */
 static bool find_shared_origins(struct sourcing *s, int64_t now)
 {
     size_t n = s->by_name.count;
@@ -404,8 +412,8 @@ bool sourcing_update(struct sourcing *s, int64_t now)
     return track(s);
 }
 
-/* After the stream has lost its last copies, every upstream finds its position again before it stores more.
- */
+/* After a failed write has cost the stream its last messages, makes every upstream find its position again
+ * before it stores more. */
 static void restart_after_loss(struct sourcing *s, int64_t now)
 {
     if (s->losses == stream_losses(s->options.stream))
@@ -477,7 +485,8 @@ void sourcing_free(struct sourcing *s)
 
 /* ---- turns ---- */
 
-/* Takes a step in finding the position of each upstream that is not placed, and then its last copy. */
+/* Takes a step in finding the position of each upstream that is not placed, and then the last message that it
+ * has copied. */
 static enum store_rc locate_step(struct sourcing *s, int64_t now)
 {
     if (s->search.begun)
@@ -485,7 +494,7 @@ static enum store_rc locate_step(struct sourcing *s, int64_t now)
     enum store_rc rc = stream_track_step(s->options.stream);
     if (rc == STORE_MORE || rc == STORE_AGAIN)
         return rc;
-    if (rc != STORE_OK) { /* To go on would copy messages again. */
+    if (rc != STORE_OK) { /* Continuing without the positions would copy messages again. */
         source_log(s, 3, "Stream '%.*s': the positions of its sources could not be read: %s",
                    (int)s->config->name.len, (const char *)s->config->name.ptr, store_rc_text(rc));
         s->locate_at = now + PACE;
@@ -525,8 +534,9 @@ void upstream_note_pause(struct upstream *in, int64_t now)
     in->allowed_pause = doubled > decayed ? doubled : decayed;
 }
 
-/* Heartbeats wait behind messages, so a narrow link is silent for as long as it needs for one of them. A new
- * consumer would send that message again. */
+/* Requests a new consumer if the present one has been silent for too long. The limit grows with earlier
+ * pauses: heartbeats queue after messages, so a narrow link is silent for as long as it needs for one
+ * message, and a new consumer would only send that message again. */
 static void check_silence(struct upstream *in, int64_t now)
 {
     int64_t usual = in->config->has_consumer ? DURABLE_SILENCE : SILENCE, silence = now - in->last_received;
@@ -554,8 +564,8 @@ static void look_after(struct upstream *in, int64_t now)
     const struct stream *stream = in->all->options.stream;
     if (in->state == UPSTREAM_WAITING && upstream_is_mirror(in) &&
         !stream_has_committed(stream, stream_proposal_mark(stream))) {
-        /* A mirror attaches after its last stored sequence, so it would propose its copies in flight again.
-         */
+        /* A mirror attaches after its last stored sequence, so it must wait for its proposals in flight, or
+         * it would propose those messages again. */
         in->at = now + NS_PER_SECOND / 10;
     } else if (in->state == UPSTREAM_WAITING) {
         stop(in);

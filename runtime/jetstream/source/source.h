@@ -14,7 +14,9 @@
  *
  * The engine has no I/O, and runs only on the stream's leader. All calls and callbacks run on the stream's
  * thread, and a callback must not call the engine. `now` and deadlines are monotonic times. The engine
- * copies the slices that it keeps. It supports at most 65535 upstreams. */
+ * copies the slices that it keeps. It supports at most 65535 upstreams.
+ *
+ * Tests: test_source_engine, test_restored_origins, client_js_sourcing, client_js_origin */
 #ifndef JETSTREAM_SOURCE_H
 #define JETSTREAM_SOURCE_H
 
@@ -86,17 +88,19 @@ bool sourcing_receive(struct sourcing *, const struct sourcing_msg *, int64_t no
 /* Returns true if every upstream is running or has failed to get a consumer. */
 bool sourcing_settled(const struct sourcing *);
 
-/* How a mirror may serve its origin's direct gets. It serves none unless it copies and keeps all messages. */
+/* How a mirror may serve its origin's direct gets. It serves none unless it copies and keeps all the origin's
+ * messages. */
 enum mirror_service {
     MIRROR_SERVES_NONE,
-    MIRROR_SERVES_CURRENT, /* it is attached to a verified origin, and has nearly caught up */
-    MIRROR_SERVES_STALE,   /* it had caught up, and the origin does not reply */
+    MIRROR_SERVES_CURRENT, /* The mirror is attached to a verified origin, and has nearly caught up. */
+    MIRROR_SERVES_STALE,   /* The mirror had caught up, and the origin does not reply now. */
 };
 enum mirror_service sourcing_mirror_service(const struct sourcing *);
-/* Returns true if the stream is a mirror that has stopped, because its origin has another history. Every
- * replica knows that. */
+/* Returns true if the stream is a mirror that has stopped, because its origin has another history. It works
+ * on every replica. */
 bool sourcing_has_stopped(const struct stream *);
-/* Likewise for a mirror that has copied messages, and whose origin does not reply. */
+/* Returns true if the stream is a mirror that has copied messages, and whose origin does not reply. It works
+ * on every replica. */
 bool sourcing_is_cut_off(const struct stream *);
 
 /* Write the JSON values of `mirror` (an object) and `sources` (an array) for the stream's info. Each

@@ -35,16 +35,19 @@ enum upstream_state {
 
 /* What an upstream knows about the origin's message at its position. */
 struct last_copied {
-    uint64_t seq;         /* the other fields hold only while this is the upstream's `seq` */
-    int64_t ts;           /* the message's timestamp at the origin, or STORE_TIME_NONE */
-    int64_t latest;       /* no message up to `seq` is newer; STORE_TIME_NONE: unknown */
-    int64_t copied;       /* the newest timestamp that a copied message is known to have had there */
-    bool by_origin_clock; /* otherwise `latest` is the time at which this stream stored a copy */
+    uint64_t seq;   /* the other fields hold only while this is the upstream's `seq` */
+    int64_t ts;     /* the message's timestamp at the origin, or STORE_TIME_NONE */
+    int64_t latest; /* no message up to `seq` is newer; STORE_TIME_NONE: unknown */
+    int64_t copied; /* The newest timestamp that a copied message is known to have had at the origin. */
+    /* `latest` is a time of the origin's clock. Otherwise it is the time at which this stream stored the
+     * message. */
+    bool by_origin_clock;
     bool has_digest;
-    uint64_t digest; /* of its subject and payload */
+    uint64_t digest; /* The hash of the message's subject and payload, if `has_digest`. */
 };
 
-/* A source has copied its messages after `start` and through `seq`, and none is newer than `latest`. */
+/* A source has copied the origin's messages after `start` and through `seq`, and none of them is newer than
+ * `latest`. */
 struct copied_range {
     uint64_t start, seq;
     int64_t latest;
@@ -56,36 +59,40 @@ struct origin_check {
     bool made_durable; /* this check has created a durable consumer on the origin */
     bool probed;       /* the probe has passed */
     bool from_backup;  /* the origin names the backups that it was restored from */
-    bool descends;     /* see verify_ancestry */
-    uint64_t shared;   /* the last sequence of the backup from which the origin was restored, or 0 */
-    bool adjoins;      /* the origin's first newer message is the one after the position */
+    /* The origin was restored from a backup of the known origin that has all copied messages; see
+     * verify_ancestry. */
+    bool descends;
+    uint64_t shared; /* the last sequence of the backup from which the origin was restored, or 0 */
+    bool adjoins;    /* the origin's first newer message is the one after the position */
     bool probe_timed_out;
-    struct copied_range restored; /* what a restore has brought back of a former origin */
+    /* The copied messages of a former origin that a restore has brought back. */
+    struct copied_range restored;
 };
 
-/* The search for the last copy of each position that lacks the origin's times, backward from the stream's
- * end. */
+/* A search backward from the stream's end. It finds the last copied message of each upstream whose position
+ * lacks the origin's timestamps. */
 struct copy_search {
     bool begun;
-    bool gap;       /* a removed message was passed, which may have been a copy that is sought */
+    bool gap;       /* The search has passed a removed message, which may have been one that it seeks. */
     uint64_t at;    /* the next sequence to read */
-    size_t left;    /* messages that may still be read */
-    size_t sought;  /* upstreams whose copy has not been found */
-    int64_t latest; /* no copy that is still sought was stored later */
+    size_t left;    /* The number of messages that may still be read. */
+    size_t sought;  /* The number of upstreams whose last copied message has not been found. */
+    int64_t latest; /* No message that is still sought was stored later than this. */
 };
 
-/* The stream at the time when a source was configured. It decides where that source begins, however late
- * it attaches. */
+/* The state of the stream at the time when a source was configured. It decides where that source begins,
+ * however late it attaches. */
 struct baseline {
-    int64_t newest; /* the timestamp of its last message; 0: it had none, or the time is unknown */
-    bool trimmed;   /* it had stored messages, and no longer had sequence 1 */
+    /* The timestamp of the stream's last message, or 0 if it had none or the time is unknown. */
+    int64_t newest;
+    bool trimmed; /* The stream had stored messages, and no longer had sequence 1. */
 };
 
 /* What an upstream knows about another site that uses its consumer (rival.c). */
 struct rival {
     bool is_watched, yields;
-    int64_t counts_from; /* earlier acks prove nothing */
-    uint64_t delivered;  /* a consumer sequence since then, or UINT64_MAX */
+    int64_t counts_from; /* Acks before this time do not prove that a rival exists. */
+    uint64_t delivered;  /* The lowest delivered consumer sequence seen since `counts_from`, or UINT64_MAX. */
 };
 
 struct upstream {
@@ -99,10 +106,11 @@ struct upstream {
     bool wanted; /* during sourcing_update: the new configuration has this upstream */
     /* Other sources name the same stream, so the consumer's name includes the filters. */
     bool shares_origin;
-    bool placed;       /* its position is known */
-    bool succeeds;     /* an update has put it in the place of other upstreams of its origin (handover.c) */
-    bool continues;    /* it has started at their position */
-    bool acknowledges; /* its last consumer took acks */
+    bool placed; /* The upstream's position is known. */
+    /* An update has put this upstream in the place of others of the same origin (handover.c). */
+    bool succeeds;
+    bool continues;    /* The upstream has started at the position of those predecessors. */
+    bool acknowledges; /* The upstream's last consumer took acks. */
     enum upstream_state state;
     int64_t at;
 
@@ -110,39 +118,45 @@ struct upstream {
     void *answers, *deliveries; /* subscriptions, or NULL */
     uint32_t answer_tag, delivery_tag;
     enum request_level level;
-    struct codec_out consumer;   /* the consumer's name */
-    struct codec_out deliver;    /* its deliver subject */
-    struct codec_out superseded; /* the subject that deletes its consumer of another name, or empty */
-    int64_t requested_at;        /* time of the last request, or STORE_TIME_NONE */
-    unsigned fails;              /* consecutive failures */
+    struct codec_out consumer; /* the consumer's name */
+    struct codec_out deliver;  /* its deliver subject */
+    /* The subject of the request that deletes the upstream's former consumer, which had another name; or
+     * empty. */
+    struct codec_out superseded;
+    int64_t requested_at; /* time of the last request, or STORE_TIME_NONE */
+    unsigned fails;       /* consecutive failures */
     struct rival rival;
     unsigned unanswered; /* consecutive requests that timed out */
 
     /* Progress. */
-    struct baseline baseline; /* valid until it has attached for the first time */
+    struct baseline baseline; /* Valid until the upstream has attached for the first time. */
     uint64_t seq;             /* the last origin sequence that was stored, proposed or skipped */
     uint64_t start;           /* the lowest sequence after which one of its consumers began, or UINT64_MAX */
     uint64_t delivery;        /* the last consumer sequence */
     uint64_t lag;
-    uint64_t missed;           /* origin sequences that an unfiltered source has had to pass over */
-    bool idle;                 /* a consumer of it has had nothing more to deliver */
-    bool has_backlog;          /* the origin had further messages for it when it last sent or offered one */
-    bool near;                 /* it is close to the origin's end */
-    bool complete;             /* it was near, and has not seen a long backlog since */
-    bool origin_absent;        /* its heartbeats or the reply to the last request are missing */
-    int64_t last_received;     /* time of the last reply, message or heartbeat, or STORE_TIME_NONE */
-    int64_t allowed_pause;     /* a shorter silence does not end its consumer; see upstream_note_pause */
+    uint64_t missed; /* origin sequences that an unfiltered source has had to pass over */
+    bool idle;       /* One of the upstream's consumers has had nothing more to deliver. */
+    /* The origin had further messages for this upstream when it last sent or offered one. */
+    bool has_backlog;
+    bool near;             /* The upstream is close to the origin's last message. */
+    bool complete;         /* The upstream was `near`, and has not seen a long backlog since. */
+    bool origin_absent;    /* The origin's heartbeats, or its reply to the last request, are missing. */
+    int64_t last_received; /* time of the last reply, message or heartbeat, or STORE_TIME_NONE */
+    /* A silence shorter than this does not make the upstream replace its consumer; see
+     * upstream_note_pause. */
+    int64_t allowed_pause;
     int64_t attached_at;       /* when it last got its consumer, by the origin's clock */
     int64_t began;             /* when the upstream was created */
-    struct codec_out identity; /* of the origin that was last accepted; may be empty */
-    struct codec_out offered;  /* of the origin that replies now; may be empty */
+    struct codec_out identity; /* The identity of the origin that was last accepted; may be empty. */
+    struct codec_out offered;  /* The identity of the origin that replies now; may be empty. */
     struct last_copied last;
     struct origin_check check;
-    bool unrecorded; /* the stream's history may lack a change of its state */
+    bool unrecorded; /* The stream's history may lack a change of the upstream's state. */
     bool recreated;  /* the position has gone back, and nothing has been stored since */
     bool unawaited;  /* before `attached_at`, the origin may have dropped messages for lack of its consumer */
-    bool start_is_spent; /* its opt_start_seq referred to an origin that has been replaced */
-    bool ignores_probes; /* its last reply followed a probe that timed out */
+    /* The source's opt_start_seq referred to an origin that has been replaced, and no longer applies. */
+    bool start_is_spent;
+    bool ignores_probes; /* The origin's last reply came to a request that followed a timed-out probe. */
     const char *full;    /* the limit of this stream that refused the last message, or NULL */
     bool warned_of_dead_letters;
     struct js_failure error;
@@ -157,17 +171,17 @@ struct upstream {
 
 struct sourcing {
     struct sourcing_options options;
-    struct stream_config *config; /* a copy of the stream's */
+    struct stream_config *config; /* A clone of the stream's configuration. */
     struct upstream **slots;
     size_t count;
     size_t first_free;      /* no slot below this index is free */
     struct names by_name;   /* name -> upstream */
     uint64_t losses;        /* the last value of stream_losses */
     bool locating;          /* the positions of some upstreams are still being searched */
-    int64_t locate_at;      /* when that is tried again after a failed read */
+    int64_t locate_at;      /* The time at which the search is tried again after a failed read. */
     struct names handovers; /* origin -> struct handover */
     bool handing_over;      /* a successor has not caught up yet */
-    unsigned deletes;       /* numbers the requests that await a reply */
+    unsigned deletes;       /* A counter for the tags of the delete requests that await a reply. */
     struct copy_search search;
     struct codec_out hdr[2], subject, text;
     struct codec_out account, domain;
@@ -209,14 +223,15 @@ void upstream_on_timeout(struct upstream *, int64_t now);
 /* Requests that the origin delete the consumer of an upstream that ends, unless the user created that
  * consumer. `config` contains the source. */
 void upstream_remove_consumer(const struct upstream *, const struct stream_config *config);
-/* Appends the subject of such a request. Returns false if the user created the consumer, and on allocation
- * failure. */
+/* Appends the subject of the request that deletes the upstream's consumer. Returns false if the user created
+ * the consumer or the upstream yields to a rival, and on allocation failure. */
 bool upstream_delete_subject(const struct upstream *, const struct stream_config *config, bool shares_origin,
                              struct codec_out *);
-/* Sends the request, and does not await its reply. */
+/* Sends a delete request on the subject, and does not await its reply. */
 void source_send_delete(const struct sourcing *, slice subject);
 
-/* Sends it, and returns the subscription for its reply, or NULL on allocation failure and for tag 0. */
+/* Sends an empty request on the subject. Returns the subscription for its reply, or NULL on allocation
+ * failure and for tag 0. */
 void *source_request(const struct sourcing *, slice subject, uint32_t tag);
 /* Returns whether an API reply is a success, or an error that a repetition would get too. */
 bool source_reply_is_final(slice reply);
@@ -228,8 +243,10 @@ struct attachment {
     uint64_t start;
     struct baseline baseline;
     bool acknowledges, continues, start_is_spent, yields;
-    slice stream;         /* that owns the consumer, or empty; a backup can be restored under another name */
-    slice delete_subject; /* of upstream_delete_subject, or empty */
+    /* The name of the stream that owns the consumer, or empty. A backup can be restored under another
+     * name. */
+    slice stream;
+    slice delete_subject; /* The result of upstream_delete_subject, or empty. */
 };
 struct attachment attachment_of(const struct fact *);
 /* Brings the stream's history up to date if the upstream is `unrecorded`. */
@@ -245,12 +262,12 @@ static inline slice superseded_subject(const struct upstream *in)
 {
     return codec_out_ok(&in->superseded) ? codec_out_slice(&in->superseded) : SLICE_EMPTY;
 }
-/* Notes the consumer that the upstream has had with that `shares_origin`. Returns false on allocation
- * failure. */
+/* Notes for deletion the consumer whose name the upstream had with that value of `shares_origin`. Returns
+ * false on allocation failure. */
 bool superseded_set(struct upstream *, bool shares_origin);
 /* Notes the recorded consumer if the upstream now uses another name. */
 void superseded_recover(struct upstream *, const struct attachment *);
-/* Sends or repeats the request that deletes that consumer. The upstream must be running. */
+/* Sends or repeats the request that deletes the superseded consumer. The upstream must be running. */
 void superseded_delete(struct upstream *);
 void superseded_on_reply(struct upstream *, const struct sourcing_msg *);
 
@@ -273,7 +290,8 @@ bool source_erase_facts(const struct sourcing *, slice name);
 void handovers_begin(struct sourcing *, int64_t now);
 /* Deletes the old consumers that no successor needs any more, or all of them if `leaving`. */
 void handovers_settle(struct sourcing *, bool leaving, int64_t now);
-/* Handles the reply to such a delete. Its tag is at least DELETE_TAGS, which no upstream has. */
+/* Replies to the requests that delete old consumers have tags from DELETE_TAGS on, which no upstream uses.
+ * handovers_on_reply handles them. */
 #define DELETE_TAGS UINT32_C(0xffff0000)
 void handovers_on_reply(struct sourcing *, const struct sourcing_msg *);
 /* Takes the baseline of a predecessor that never attached, whose backlog is still due. */
@@ -305,8 +323,8 @@ struct origin_times upstream_times_with(const struct upstream *, int64_t ts);
 /* Logs the origin's sequences that a source passes over if it goes on at `seq`, which is above its position.
  */
 void upstream_note_gap(struct upstream *, uint64_t seq);
-/* Fill in `last` of the upstreams that are located and not yet placed. The step returns STORE_MORE or
- * STORE_AGAIN until it returns STORE_OK. */
+/* These fill in `last` of the upstreams that are located and not yet placed. source_search_step returns
+ * STORE_MORE or STORE_AGAIN until it has finished, and then STORE_OK. */
 void source_search_begin(struct sourcing *);
 enum store_rc source_search_step(struct sourcing *, int64_t now);
 /* Returns true if MIRROR_RESUME_KEY names the mirror's position. */
@@ -315,18 +333,20 @@ bool upstream_is_resumed(const struct upstream *);
 bool source_mirrors_all(const struct stream_config *);
 /* Chooses the checks for a new attachment. */
 void verify_begin(struct upstream *, int64_t now);
-/* A source normally takes the timestamp of its last copy as a bound on those of the origin. While the
- * origin's are later, because a clock is or was wrong, each copy records the bound in this header. */
+/* A source normally takes the timestamp of its last copied message as an upper bound on the origin's
+ * timestamps so far. While the origin's are later, because a clock is or was wrong, each copied message
+ * records the bound in this header. */
 #define SOURCE_TIME_HEADER "Midge-Source-Time"
 /* Returns that bound for the copy of a message with the timestamp `ts`, or STORE_TIME_NONE if it needs none.
  */
 int64_t upstream_time_to_record(const struct upstream *, int64_t ts, int64_t now);
 /* Converts last.latest to the clock of an origin that replied at `origin_now`. Returns true if it moved. */
 bool verify_note_clock(struct upstream *, int64_t origin_now);
-/* Each of these judges one observation, and returns false after it has called upstream_diverged: the probe
- * starts after `start`; the origin lacks the message at the position; the consumer has delivered a message;
- * the consumer has nothing more to deliver. `earliest` is the lowest time that the origin's clock is known to
- * have shown since its server started. */
+/* Each of these checks one observation, and returns false after it has called upstream_diverged.
+ * verify_probe: the probe starts after `start`. verify_without_message: the origin lacks the message at the
+ * position. verify_message: the consumer has delivered a message. verify_idle: the consumer has nothing more
+ * to deliver. `earliest` is the lowest time that the origin's clock is known to have shown since its server
+ * started. */
 bool verify_probe(struct upstream *, uint64_t start, int64_t earliest, int64_t now);
 bool verify_without_message(struct upstream *, int64_t now);
 bool verify_message(struct upstream *, const struct codec_ack_reply *, const struct sourcing_msg *,
@@ -334,11 +354,12 @@ bool verify_message(struct upstream *, const struct codec_ack_reply *, const str
 bool verify_idle(struct upstream *, int64_t now);
 /* Returns true if the upstream is a mirror that goes on with any origin. */
 bool upstream_takes_any_origin(const struct upstream *);
-/* Takes the origin for the known one if it was restored from a backup of that with all that was copied.
- * `ancestors` has the words IDENTITY LAST_SEQUENCE for each such backup. */
+/* Treats the origin as the known one if it was restored from a backup of the known origin that has all copied
+ * messages. `ancestors` has the words IDENTITY LAST_SEQUENCE for each backup that the origin was restored
+ * from. */
 void verify_ancestry(struct upstream *, slice ancestors);
 bool upstream_has_other_identity(const struct upstream *);
-/* Ends the verification in the origin's favour. */
+/* Ends the verification, and accepts the origin and its identity. */
 void upstream_accept_origin(struct upstream *);
 /* Stops a mirror that has a position, and makes any other upstream begin again. `why` completes the sentence
  * "The origin ...". */
@@ -348,7 +369,7 @@ void upstream_diverged(struct upstream *, const char *why, int64_t now);
 
 /* Records how far a source has copied the origin `identity`, before it leaves that origin or goes back. */
 void former_record(const struct upstream *, slice identity);
-/* Erases those records. The result is that of stream_record. */
+/* Erases the source's records of former origins. The result is that of stream_record. */
 bool former_erase(const struct sourcing *, slice name);
 /* Notes that the origin was restored from a backup of `identity` that ended at `last`. */
 void former_note_backup(struct upstream *, slice identity, uint64_t last);

@@ -78,7 +78,7 @@ void superseded_delete(struct upstream *in)
     upstream_unsubscribe(in, &in->answers);
     in->answer_tag = upstream_tag(in);
     in->answers = source_request(in->all, subject, in->answer_tag);
-    if (!in->acknowledges) /* Such a consumer expires. */
+    if (!in->acknowledges) /* A consumer without acks expires by itself, so the reply is not needed. */
         forget(in);
 }
 

@@ -26,13 +26,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SEARCH_MAX  16384 /* newest messages among which the last copy from each source is sought */
+/* The number of newest messages among which the last one from each source is sought. */
+#define SEARCH_MAX  16384
 #define SEARCH_STEP 1024
 
-/* A copy's timestamp may be behind the origin's, and only the present offset between the two clocks can be
- * measured. An origin of the same identity therefore gets a margin. It is wider for a replicated stream,
- * whose last copy another server may have stamped. Within the margin, only the reread detects a changed
- * history. */
+/* A copied message's timestamp may be earlier than its original's, and only the present offset between the
+ * two clocks can be measured. An origin of the same identity therefore gets a margin. It is wider for a
+ * replicated stream, whose last message another server may have stamped. Within the margin, only the reread
+ * detects a changed history. */
 #define CLOCK_MARGIN            (5 * NS_PER_SECOND)
 #define CLOCK_MARGIN_REPLICATED (300 * NS_PER_SECOND)
 
@@ -76,8 +77,8 @@ int64_t upstream_time_to_record(const struct upstream *in, int64_t ts, int64_t n
     return latest > stream_wall(in->all->options.stream, now) + CLOCK_MARGIN ? latest : STORE_TIME_NONE;
 }
 
-/* Logs the first gap of an upstream that is `unawaited`, and returns true then. With a filter, only a gap
- * before the consumer's start shows that messages are gone. */
+/* Logs the first gap of an upstream that is `unawaited`, and returns whether it did. With a filter, only a
+ * gap before the consumer's start shows that messages are gone. */
 static bool note_drop(struct upstream *in, uint64_t seq)
 {
     const struct sourcing *s = in->all;
@@ -97,8 +98,9 @@ static bool note_drop(struct upstream *in, uint64_t seq)
     return true;
 }
 
-/* A mirror shows a gap in its own sequences, and a source does not. With a filter, gaps are expected. The log
- * gets a line whenever the total has gained a binary digit, because overwritten keys make many gaps. */
+/* Only the gaps of an unfiltered source are counted: a mirror shows a gap in its own sequences, and with a
+ * filter gaps are expected. A line is logged only when the total passes a power of two, because overwritten
+ * keys make many gaps. */
 void upstream_note_gap(struct upstream *in, uint64_t seq)
 {
     const struct sourcing *s = in->all;
@@ -115,8 +117,9 @@ void upstream_note_gap(struct upstream *in, uint64_t seq)
                    (const char *)in->config->name.ptr, in->seq + 1, seq - 1, in->missed);
 }
 
-/* A mirror stores the origin's timestamps. If its last sequence was skipped because of a filter, the origin's
- * message there may be newer than all of them. */
+/* Fills in `last` of a mirror from its store, which has the origin's timestamps, and returns the result of
+ * loading the message. If the last sequence was skipped because of a filter, the origin's message there may
+ * be newer than all stored ones. */
 static enum store_rc recall_mirrored(struct upstream *in, int64_t now)
 {
     struct stream *stream = in->all->options.stream;
@@ -252,14 +255,15 @@ static bool can_spend_start(const struct upstream *in)
 void verify_begin(struct upstream *in, int64_t now)
 {
     if (upstream_is_mirror(in) && in->seq > 0 && in->last.seq != in->seq)
-        (void)recall_mirrored(in, now); /* without the message, the probe decides */
+        (void)recall_mirrored(in, now); /* If the message cannot be loaded, the probe alone decides. */
     bool known = in->seq > 0 && in->seq >= upstream_start_seq(in) && in->last.seq == in->seq &&
                  in->last.latest != STORE_TIME_NONE && !upstream_is_resumed(in);
     in->check = (struct origin_check){.step = !known                     ? CHECK_DONE
                                               : in->config->has_consumer ? CHECK_REREAD
                                                                          : CHECK_PROBE};
     in->offered.len = 0;
-    /* A refusal would stop a mirror with a position, and only a consumer's info shows a restored origin. */
+    /* A mirror with a position does not send the identity: the origin's refusal would stop it, and only a
+     * consumer's info shows a restored origin. */
     if (!known && !upstream_takes_any_origin(in) && !can_spend_start(in) &&
         !(upstream_is_mirror(in) && in->seq > 0))
         codec_out_put(&in->offered, codec_out_slice(&in->identity));
@@ -329,7 +333,7 @@ static void stop_mirror(struct upstream *in, const char *why, int64_t now)
             (int)s->account.len, (const char *)s->account.ptr, (int)s->config->name.len,
             (const char *)s->config->name.ptr, (int)in->config->name.len, (const char *)in->config->name.ptr,
             in->error.text, why, in->seq);
-    if (in->check.made_durable) /* The foreign origin would keep every message for it. */
+    if (in->check.made_durable) /* The foreign origin would keep every message for the durable consumer. */
         upstream_remove_consumer(in, s->config);
     in->identity.len = known_identity(in).len;
     codec_out_put(&in->identity, STOPPED);
@@ -351,7 +355,7 @@ void upstream_diverged(struct upstream *in, const char *why, int64_t now)
                (const char *)in->config->name.ptr, (int)s->account.len, (const char *)s->account.ptr,
                (int)s->config->name.len, (const char *)s->config->name.ptr, why, in->seq);
     former_record(in, known_identity(in));
-    /* A restored origin has the old sequences, which the start is meant to leave out. */
+    /* A restored origin has the old sequences, which opt_start_seq is meant to leave out. */
     in->start_is_spent |= can_spend_start(in) && upstream_has_other_identity(in) && !in->check.from_backup;
     in->seq = in->last.seq = in->delivery = 0;
     in->identity.len = 0;
@@ -393,10 +397,10 @@ static enum store_rc find_newer_copy(const struct upstream *in, uint64_t seq)
     return rc == STORE_OK && m.ts <= in->last.latest ? STORE_NOT_FOUND : rc;
 }
 
-/* Returns the last sequence that a rolled-back origin has in common with what was copied, or 0. Its messages
- * up to `start` are no newer than the last copied one, which proves that only if its clock has not gone back.
- * A machine without a battery clock starts with the time of its image, and NTP corrects that before the link
- * is up. */
+/* Returns the last sequence that a rolled-back origin has in common with what was copied, or 0. The origin's
+ * messages up to `start` are no newer than the last copied one, but that proves a common history only if its
+ * clock has not gone back. It can: a machine without a battery clock starts with the time of its image, and
+ * NTP corrects that before the link is up. */
 static uint64_t last_common(const struct upstream *in, uint64_t start, int64_t earliest)
 {
     if (in->check.shared > 0)
@@ -436,8 +440,8 @@ bool verify_probe(struct upstream *in, uint64_t start, int64_t earliest, int64_t
         upstream_diverged(in, "ends before the last copied message, or has newer messages in its place", now);
         return false;
     }
-    /* No message could prove this origin, and the consumer that reads one would stay and hold its messages.
-     */
+    /* No message could prove that this is the known origin, and the consumer for a reread would stay on it
+     * and retain its messages. */
     if (has_stopped(in) && in->last.ts == STORE_TIME_NONE && upstream_has_other_identity(in))
         return verify_without_message(in, now);
     in->check = (struct origin_check){.step = CHECK_REREAD, .probed = true, .adjoins = start == in->seq};
@@ -453,12 +457,14 @@ static bool is_other_backup(const struct upstream *in)
            k->restored.seq < in->seq;
 }
 
-/* Any other source loses nothing by going on, but a mirror would join two histories. A stream of another
- * identity is therefore accepted by a mirror only if it continues at exactly the mirror's next sequence. */
+/* Apart from is_other_backup, a source loses nothing by continuing, but a mirror would join two histories. A
+ * mirror therefore accepts a stream of another identity only if that continues at exactly the mirror's next
+ * sequence. */
 bool verify_without_message(struct upstream *in, int64_t now)
 {
     const struct origin_check *k = &in->check;
-    bool stopped = has_stopped(in); /* Any origin passes that sequence one day. */
+    /* For a stopped mirror the next sequence proves nothing, because any origin reaches it eventually. */
+    bool stopped = has_stopped(in);
     bool proven = k->probed && ((k->adjoins && !stopped) || !upstream_is_mirror(in));
     if (is_other_backup(in) || (!proven && upstream_has_other_identity(in))) {
         upstream_diverged(in, "is another stream, and lacks the last copied message", now);

@@ -1,10 +1,11 @@
 /* Keeps a retention sweep from taking an absent consumer for one that has finished.
  *
  * A sweep repeats the removals that a crash or an election has interrupted, by the positions of the present
- * consumers. Three facts record where those do not tell the whole story.
+ * consumers. Three facts record the cases in which those positions are not enough.
  *
- * FACT_WORKERS: The workers of a copied work queue have changed. Up to there, a job that only its mirror or
- * source has acknowledged may have been waiting for a worker that is gone.
+ * FACT_WORKERS: The workers (ordinary consumers) of a work queue that is mirrored or sourced have changed. Up
+ * to the fact's sequence, a message that only its mirror or source has acknowledged may have been waiting for
+ * a worker that is gone.
  *
  * FACT_VOLATILE: A durable with mem_storage has lost its state in a restart. An interest stream keeps the
  * messages up to that restart for the consumer that replaces it.
@@ -95,8 +96,8 @@ bool absent_awaited_may_need(const struct stream *s, uint64_t seq)
     return seq <= take_uv(&r) && !are_back(s, f);
 }
 
-/* Consumers that come with the backup have their positions, so they are back whatever their deliver policy.
- * Returns false on allocation failure. */
+/* Erases the FACT_AWAITED if the backup has brought the awaited consumers with it. They have their positions,
+ * so they count as back whatever their deliver policy. Returns false on allocation failure. */
 static bool forget_restored(struct stream *s)
 {
     const struct fact *f = facts_get(&s->facts, FACT_AWAITED, SLICE_EMPTY);
@@ -144,7 +145,8 @@ static bool has_name(slice names, slice name)
     return false;
 }
 
-/* A consumer that is deleted has been assigned. */
+/* Notes that an awaited durable was deleted. It then counts as assigned, because only an assigned consumer
+ * can be deleted. */
 static void note_deleted(struct stream *s, slice name)
 {
     const struct fact *f = facts_get(&s->facts, FACT_AWAITED, UNASSIGNED);
@@ -155,7 +157,8 @@ static void note_deleted(struct stream *s, slice name)
     }
 }
 
-/* The receiver runs a consumer without a group until it is assigned. */
+/* Returns whether the meta group has assigned the durable. Until then, the server that received the backup
+ * runs it without a Raft group. */
 static bool is_assigned(const struct stream *s, slice name)
 {
     const struct stream_consumer *c = registry_find(&s->consumer_registry, name);

@@ -93,8 +93,8 @@ static enum verdict admit_limits(struct incoming *d)
         return VERDICT_PASS;
     store_state(d->s->store, &st);
     const struct consumer_registry *r = &d->s->consumer_registry;
-    if (r->leaving.count <= st.msgs &&
-        r->leaving_bytes <= st.bytes) { /* A store that has failed looks empty. */
+    /* The comparison guards against underflow: a store that has failed reports no messages. */
+    if (r->leaving.count <= st.msgs && r->leaving_bytes <= st.bytes) {
         st.msgs -= r->leaving.count;
         st.bytes -= r->leaving_bytes;
     }
@@ -146,8 +146,8 @@ static const struct rule {
     int when;
 } rules[] = {
     {rule_record_size, BOTH},
-    {rule_sealed, DIRECT}, /* staged: batch_check_first */
-    {rule_size, DIRECT},   /* staged: batch_check_first */
+    {rule_sealed, DIRECT}, /* batch_check_first checks this for a staged message. */
+    {rule_size, DIRECT},   /* batch_check_first checks this for a staged message. */
     {rule_header_size, BOTH | HEADERS},
     {rule_increment, BOTH | HEADERS},
     {rule_expected_stream, BOTH | HEADERS},
@@ -168,10 +168,11 @@ static const struct rule {
     {admit_id, DIRECT | HEADERS},
     {rule_expected_last_id, DIRECT | APPLIED | HEADERS}, /* staged: admit_last_id */
     {admit_rollup, BOTH | APPLIED | HEADERS},
-    {rule_header_size, STAGED | HEADERS}, /* again, for a counter's or schedule's; direct: rule_size */
-    {admit_sequence, STAGED},             /* direct: the store checks it */
-    {admit_limits, STAGED},               /* direct: the store checks them */
-    {admit_last_id, STAGED | HEADERS},    /* direct: rule_expected_last_id */
+    /* Checked again, because a counter or schedule changes the headers; direct: rule_size */
+    {rule_header_size, STAGED | HEADERS},
+    {admit_sequence, STAGED},          /* direct: the store checks it */
+    {admit_limits, STAGED},            /* direct: the store checks them */
+    {admit_last_id, STAGED | HEADERS}, /* direct: rule_expected_last_id */
     {rule_counter, DIRECT},
     {rule_size, DIRECT},        /* again, for a counter's new body */
     {rule_server_room, DIRECT}, /* staged: admit_quota */
@@ -267,7 +268,7 @@ enum verdict admit_mirrored(struct incoming *d)
     enum verdict v = incoming_begin(d) ? batch_check_first(d) : refuse_no_memory(d);
     if (v == VERDICT_PASS)
         v = rule_record_size(d);
-    if (v != VERDICT_PASS || !is_replicated(d->s)) /* with one replica the store checks the limits */
+    if (v != VERDICT_PASS || !is_replicated(d->s)) /* With one replica, the store checks the limits. */
         return v;
     d->batch = &no_batch;
     v = admit_limits(d);

@@ -1,4 +1,5 @@
-/* The one way in which a stream changes: checks in their order, the store, and what follows from it. */
+/* Applies entries to a stream. Every change takes this path: validation, the write to the store, and then its
+ * effects, such as rollups and the PubAck. */
 #include "jetstream/stream/stream_private.h"
 
 #include "base/duration.h"
@@ -35,7 +36,7 @@ enum store_rc stream_last_of(struct stream *s, slice subject, uint64_t *last)
     return rc == STORE_NOT_FOUND ? STORE_OK : rc;
 }
 
-/* ---- answers ---- */
+/* ---- replies ---- */
 
 void reply_puback(const struct incoming *d, uint64_t seq, bool duplicate)
 {
@@ -121,7 +122,7 @@ static enum store_rc end_batch(struct stream *s)
 static enum store_rc replace(struct stream *s, const struct incoming *d, uint64_t seq, enum rollup rollup,
                              slice subject)
 {
-    /* The limit has already removed the predecessor. */
+    /* A limit of one message per subject has already removed the previous message. */
     if (d->entry->batch.len == 0 && rollup == ROLLUP_SUBJECT && s->store->kind != STORE_FILE &&
         !is_replicated(s) && s->policy.current.limits.max_per_subject == 1 && !d->no_interest &&
         slice_eq(subject, d->subject))
@@ -138,7 +139,7 @@ static enum store_rc replace(struct stream *s, const struct incoming *d, uint64_
 }
 
 /* Removes what the message replaces, and the schedule that it ends. After an error the message must not be
- * acknowledged: it has been taken back, or the replica has to replay it. */
+ * acknowledged: it has been rolled back, or the replica has to replay it. */
 static enum store_rc roll_up(struct stream *s, const struct incoming *d, uint64_t seq)
 {
     const struct stream_policy *policy = &s->policy.current;
@@ -155,10 +156,12 @@ static enum store_rc roll_up(struct stream *s, const struct incoming *d, uint64_
         return rc;
     recover_from_partial_write(s, seq - 1, rc, d->now);
     store_state(s->store, &st);
-    return st.last < seq ? rc : STORE_OK; /* It was durable already, so a refusal would be false. */
+    /* A message that the rollback has kept was already durable, so it must not be refused. */
+    return st.last < seq ? rc : STORE_OK;
 }
 
-/* Take what the message will need from the account; the store's report of it then changes nothing. */
+/* Reserves the message's size in the account's quota. The store's later report of these bytes is not charged
+ * again. */
 static enum verdict reserve(struct stream *s, struct incoming *d)
 {
     int64_t bytes = (int64_t)message_size(s->config.storage, d->subject, d->hdr, d->data);
@@ -186,7 +189,8 @@ static enum stream_applied refused(struct stream *s, const struct incoming *d)
     return STREAM_REFUSED;
 }
 
-/* What is a limit is refused alike everywhere; everything else is this replica's own trouble. */
+/* Returns true for a refusal by a limit, which is the same on all replicas. Any other error is a failure of
+ * this replica. */
 static bool is_limit(enum store_rc rc)
 {
     return rc == STORE_MAX_MSGS || rc == STORE_MAX_BYTES || rc == STORE_MAX_PER_SUBJECT ||
@@ -205,7 +209,8 @@ static enum stream_applied not_stored(struct stream *s, const struct incoming *d
     /* The other replicas store a committed message, so a refusal would be false. */
     if (is_limit(rc) || !is_replicated(s))
         refused(s, d);
-    else if (s->leads && s->inflight.msgs == 0) /* Otherwise owed_settle replies when the lead ends. */
+    /* With messages in flight, owed_settle replies when the leadership ends. */
+    else if (s->leads && s->inflight.msgs == 0)
         stream_reply_unavailable(s, &d->entry->message, true);
     return is_limit(rc) ? STREAM_REFUSED : STREAM_BROKEN;
 }
@@ -290,7 +295,8 @@ static enum stream_applied store_it(struct stream *s, struct incoming *d, int64_
     rc = roll_up(s, d, *seq);
     if (rc != STORE_OK)
         return not_stored(s, d, rc);
-    bool is_revocable = d->entry->more && d->entry->as_stored; /* an unfinished batch without a log */
+    /* True within an unfinished batch of an unreplicated stream. */
+    bool is_revocable = d->entry->more && d->entry->as_stored;
     if (copied && !loop_ends_republish(s, &d->entry->message, now))
         republish(s, copy_to, &(struct store_msg){*seq, d->ts, d->subject, d->hdr, d->data}, last,
                   is_revocable ? REPLY_MARK_OPEN : reply_mark(s));
@@ -298,7 +304,8 @@ static enum stream_applied store_it(struct stream *s, struct incoming *d, int64_
     return STREAM_APPLIED;
 }
 
-/* Nobody wants it: it only takes a sequence (semantics 1.5). */
+/* Handles a message in which no consumer is interested: it uses up a sequence but is not stored
+ * (docs/spec/jetstream-semantics.md 1.5). */
 static enum stream_applied skip_it(struct stream *s, struct incoming *d, uint64_t *seq)
 {
     enum store_rc rc = history_begin(d) ? store_pass_over(s->store, d->ts) : STORE_NO_MEMORY;
@@ -308,7 +315,8 @@ static enum stream_applied skip_it(struct stream *s, struct incoming *d, uint64_
     }
     *seq = stream_last(s);
     accepted(s, d, *seq);
-    if (header_found(&d->headers, HEADER_SCHEDULER)) /* its schedule has fired all the same */
+    /* The schedule has fired even though its message is not stored. */
+    if (header_found(&d->headers, HEADER_SCHEDULER))
         schedules_stored(s, &(struct store_msg){*seq, d->ts, d->subject, d->hdr, d->data}, d->now);
     rc = roll_up(s, d, *seq);
     if (rc != STORE_OK)
@@ -326,8 +334,9 @@ bool incoming_is_unwanted(const struct incoming *d)
            !registry_has_interest(&s->consumer_registry, d->subject) && !schedule_is_needed(s, d->hdr);
 }
 
-/* The leader's decision holds. If the last consumer of a kept message has left since, the message is removed
- * through the log like the others of that consumer. So is one that precedes the start of its consumers. */
+/* Returns true if the message is to be skipped for lack of interest. The leader's decision is final. If the
+ * last consumer of a kept message has been deleted since, the message is removed through the log like that
+ * consumer's other messages. So is a message that precedes the start sequence of its consumers. */
 static bool lacks_interest(const struct incoming *d)
 {
     struct stream *s = d->s;
@@ -353,7 +362,7 @@ static enum stream_applied validate_and_store(struct incoming *d, int64_t now, u
         d->checked = true;
         d->no_interest = lacks_interest(d);
         if (d->entry->trace_only)
-            return STREAM_REFUSED; /* that was all that was asked */
+            return STREAM_REFUSED; /* A trace-only message is validated but not stored. */
         return d->no_interest ? skip_it(s, d, seq) : store_it(s, d, now, seq);
     case VERDICT_DUPLICATE:
         *seq = d->duplicate_of;
@@ -377,7 +386,7 @@ static enum stream_applied apply_store(struct stream *s, const struct stream_ent
                          .ts = e->ts == STORE_TIME_NONE ? stream_wall(s, now) : e->ts,
                          .admitted = is_replicated(s) || e->mirrored || e->admitted,
                          .why = &why};
-    why.error = JS_OK; /* a kilobyte that need not be cleared for each message */
+    why.error = JS_OK; /* `why` is about a kilobyte large, so it is not zeroed for each message. */
     why.text[0] = 0;
     if (!incoming_begin(&d) || !reserve_id(s, &d))
         return not_stored(s, &d, STORE_NO_MEMORY);
@@ -424,7 +433,8 @@ enum stream_applied stream_replay(struct stream *s, const struct stream_entry *e
                   (e->decision.no_interest || rule_ttl(&d) == VERDICT_PASS);
     if (!same && !passes)
         return STREAM_REFUSED;
-    if (!same && found) /* without a decision, the lost id may hide that this message was refused */
+    /* Without the leader's decision, a lost last ID may hide that this message was refused. */
+    if (!same && found)
         return !e->decision.made && header_found(&d.headers, HEADER_EXPECTED_LAST_ID) ? STREAM_REFUSED
                                                                                       : STREAM_DUPLICATE;
     if (!history_begin(&d))
@@ -459,7 +469,8 @@ static enum store_rc apply_removal(struct stream *s, const struct stream_entry *
     s->on_request -= !is_expiry;
     if (e->kind == STREAM_REMOVE) {
         *count = removed;
-        registry_forget_leaving(&s->consumer_registry, e->seq); /* also if it has stayed */
+        /* This applies even if the message was not removed. */
+        registry_forget_leaving(&s->consumer_registry, e->seq);
     }
     return rc;
 }
@@ -478,7 +489,7 @@ enum stream_applied stream_apply(struct stream *s, const struct stream_entry *e,
     case STREAM_STORE:
         return apply_store(s, e, now, seq);
     case STREAM_SKIP:
-        s->history.deferrable = 0; /* A start does not search beyond a long gap. */
+        s->history.deferrable = 0; /* Recovery does not search beyond a long gap. */
         return changed(history_log_prepare(s) ? store_skip(s->store, e->seq, e->count, stream_wall(s, now))
                                               : STORE_NO_MEMORY);
     case STREAM_FACT:

@@ -22,15 +22,16 @@ struct atomic_batch {
     struct atomic_batch *next;
     uint64_t count;
     int64_t touched;
-    int64_t charged;          /* through stream_options.stage */
+    int64_t charged;          /* The bytes that are charged through stream_options.stage. */
     struct byte_buf messages; /* subject, headers, data; a u32 length before each */
-    enum js_error
-        shortage; /* why its messages were dropped; the next one with a reply subject gets that error */
+    /* The error for which the batch's messages were dropped. The next message with a reply subject gets
+     * it. */
+    enum js_error shortage;
     size_t id_len;
     uint8_t id[BATCH_ID_MAX];
 };
 
-/* One of its messages. */
+/* One message of an open batch. */
 struct staged {
     slice subject;
     slice hdr;
@@ -199,7 +200,8 @@ static enum verdict admit_all(struct stream *s, const struct atomic_batch *b, in
     return v;
 }
 
-/* Marks an end that was no message of its own on the last one. Returns no headers on allocation failure. */
+/* Returns `hdr` with the commit header set, for the last message of a batch that was ended by "eob". Returns
+ * an empty slice on allocation failure. */
 static slice marked(struct stream *s, slice hdr)
 {
     struct codec_out *out = &s->copy_hdr;
@@ -216,7 +218,7 @@ static bool store_or_propose(struct stream *s, const struct stream_entry *e, int
     return incoming_begin(&d) && propose_message(&d, e);
 }
 
-/* Takes back the part of a batch that follows sequence `last`. Replicas drop a batch without its end, and a
+/* Rolls back the part of a batch that follows sequence `last`. Replicas drop a batch without its end, and a
  * new leader no longer counts its messages as in flight. */
 static void abandon_part(struct stream *s, uint64_t last, int64_t now)
 {
@@ -228,7 +230,8 @@ static void abandon_part(struct stream *s, uint64_t last, int64_t now)
     stream_wake(s, STREAM_NOW);
 }
 
-/* `d` is the message that ends the batch. Returns false if it has taken the batch back and replied. */
+/* Stores or proposes all messages of the batch. `d` is the message that ends it. Returns false after it has
+ * rolled the batch back and replied with an error. */
 static bool store_all(struct incoming *d, const struct atomic_batch *b, const struct byte_buf *checked,
                       bool eob)
 {
@@ -255,7 +258,8 @@ static bool store_all(struct incoming *d, const struct atomic_batch *b, const st
                                  .why = is_replicated(s) ? NULL : d->why};
         if (e.message.hdr.len > 0 && store_or_propose(s, &e, d->now))
             continue;
-        bool refused = d->why->error != JS_OK; /* by stream_apply, which replies to the last message */
+        /* If stream_apply has refused the last message, it has also replied. */
+        bool refused = d->why->error != JS_OK;
         if (!refused)
             refuse_no_memory(d);
         abandon_part(s, st.last, d->now);
@@ -268,7 +272,7 @@ static bool store_all(struct incoming *d, const struct atomic_batch *b, const st
     return true;
 }
 
-/* No message is republished before the whole batch is durable, because a failure takes back all of it. */
+/* No message is republished before the whole batch is durable, because a failure rolls back all of it. */
 static void store_and_republish(struct incoming *d, const struct atomic_batch *b,
                                 const struct byte_buf *checked, bool eob)
 {
@@ -282,7 +286,7 @@ static void store_and_republish(struct incoming *d, const struct atomic_batch *b
 
 /* ---- a message of a batch ---- */
 
-/* What is asked of every message before its batch is looked at. */
+/* Runs the checks that every message of a batch must pass before its batch is looked up. */
 static enum verdict check_first(struct incoming *d)
 {
     const struct stream_config *c = &d->s->config;
@@ -305,7 +309,8 @@ static enum verdict too_large(struct incoming *d)
     return VERDICT_REFUSED;
 }
 
-/* Into its batch; *abandoned says why that is given up, with an advisory. */
+/* Adds the message to its batch. After a refusal, `*abandoned` holds the reason for the batch's advisory, if
+ * one is due. */
 static enum verdict stage(struct incoming *d, struct atomic_batch *b, uint64_t seq, bool eob,
                           const char **abandoned)
 {
@@ -353,7 +358,8 @@ static enum verdict find_or_open(struct incoming *d, uint64_t seq, bool eob, str
     return VERDICT_PASS;
 }
 
-/* The batch is complete: VERDICT_LATER: it stays as it was before its last message. */
+/* Admits and stores a complete batch. After VERDICT_LATER, the caller restores the batch to its state before
+ * the last message. */
 static enum verdict commit(struct incoming *d, struct atomic_batch *b, bool eob, slice *reply)
 {
     struct byte_buf checked = {0};
@@ -365,7 +371,8 @@ static enum verdict commit(struct incoming *d, struct atomic_batch *b, bool eob,
     return v;
 }
 
-/* The commit checks the quota for the whole batch, so its own message needs no charge. */
+/* Charges the message to the quota. The message that ends the batch is not charged, because the commit checks
+ * the quota for the whole batch. */
 static enum verdict make_room(struct incoming *d, struct atomic_batch *b, bool ends)
 {
     assert(b != NULL);
@@ -374,7 +381,8 @@ static enum verdict make_room(struct incoming *d, struct atomic_batch *b, bool e
     return error == JS_OK ? VERDICT_PASS : refuse(d, error);
 }
 
-/* A batch that does not fit gives its room back at once. It ends when its publisher learns why. */
+/* Frees the messages of a batch that exceeds a quota. The batch itself stays until the error can be sent to a
+ * reply subject. */
 static void end_if_short(struct incoming *d)
 {
     struct stream *s = d->s;

@@ -9,14 +9,15 @@
 
 #define ROLLUP_AT_ONCE_MAX 2048 /* messages */
 
-/* First the matches below a sequence go, then what a batch replaces, and then the listed messages. */
+/* A removal has three phases: the matches of `filter` below a sequence, the messages that a batch replaces,
+ * and the messages listed in `deletes`. */
 struct bulk_removal {
-    uint64_t below; /* 0: that part is done */
+    uint64_t below; /* Matches below this sequence are purged. 0 means that this phase is done. */
     slice filter;
     struct store_cursor cursor;
     struct byte_reader batch; /* the remaining entries of stream.after */
     struct store_deletes deletes;
-    uint8_t bytes[]; /* of `filter` and `batch` */
+    uint8_t bytes[]; /* The storage that `filter` and `batch` point into. */
 };
 
 /* An entry of stream.after. */
@@ -73,7 +74,7 @@ static enum store_rc purge_some(struct store *store, struct bulk_removal *r, siz
     return may_stop && (rc == STORE_MORE || rc == STORE_AGAIN) ? STORE_OK : rc;
 }
 
-/* Ends the removal if the result is STORE_OK. */
+/* Takes one step of the removal. Returns STORE_OK when the removal is complete, and then frees it. */
 static enum store_rc advance(struct stream *s, size_t budget)
 {
     struct bulk_removal *r = s->removal;
@@ -87,7 +88,8 @@ static enum store_rc advance(struct stream *s, size_t budget)
         store_abandon(store, &r->cursor);
         r->below = next.below;
         r->filter = next.filter;
-        store_enforce_limits(store, next.subject); /* Both keep the newest, so their order does not matter. */
+        /* The limit and the rollup both keep the newest messages, so their order does not matter. */
+        store_enforce_limits(store, next.subject);
         rc = s->rewound                 ? STORE_WRITE_FAILED
              : turn_spent() >= deadline ? STORE_MORE
              : r->below > 0             ? purge_some(store, r, budget)
@@ -136,7 +138,7 @@ struct request {
     slice batch, blocks;
 };
 
-/* Takes the first step, whose failure is the caller's to handle. */
+/* Starts a bulk removal and takes its first step. The caller handles a failure of that step. */
 static enum store_rc begin(struct stream *s, struct request q, size_t budget)
 {
     enum store_rc rc = stream_finish_removal(s);
@@ -160,10 +162,11 @@ static enum store_rc begin(struct stream *s, struct request q, size_t budget)
     return rc;
 }
 
-/* A tier records a removal in its manifest, which no step may leave behind the local store. */
+/* Trims a tiered stream in one call. The tier records the removal in its manifest, which must not lag behind
+ * the local store between steps. */
 static enum store_rc trim_under_tier(struct stream *s, uint64_t below, slice blocks)
 {
-    TURN_EXEMPT(); /* The local part of the stream bounds it. */
+    TURN_EXEMPT(); /* The size of the stream's local part bounds the work. */
     if (below > 0)
         store_reserve_front(store_local(s->store));
     return begin(s, (struct request){.below = below, .blocks = blocks}, STORE_AT_ONCE);
@@ -195,11 +198,11 @@ static enum store_rc purge_older(struct stream *s, slice subject, uint64_t seq)
     uint64_t purged;
     if (s->tier == NULL && has_many(s, subject))
         return begin(s, (struct request){.filter = subject, .below = seq}, turn_allows(LONG_STEP_BUDGET));
-    TURN_EXEMPT(); /* ROLLUP_AT_ONCE_MAX bounds it, except under a tier, as for trim_under_tier. */
+    TURN_EXEMPT(); /* ROLLUP_AT_ONCE_MAX bounds the work, except in a tiered stream (see trim_under_tier). */
     return store_purge(s->store, subject, seq, 0, &purged);
 }
 
-/* Does a rollup without the memory that the plan of a purge takes. */
+/* Performs a rollup one message at a time, which avoids the allocation that a purge needs for its plan. */
 static enum store_rc remove_one_by_one(struct stream *s, slice subject, uint64_t below)
 {
     TURN_EXEMPT(); /* Only a failed allocation leads here. */
@@ -236,8 +239,8 @@ static bool would_evict(const struct stream *s)
                                                (l->max_bytes > 0 && st.bytes > (uint64_t)l->max_bytes));
 }
 
-/* Does as much of a rollup as brings the stream within its limits. A start between two steps would otherwise
- * evict messages for which the rollup makes room. */
+/* Does as much of a rollup as brings the stream within its limits. A restart between two steps would
+ * otherwise evict messages for which the rollup makes room. */
 static enum store_rc make_room(struct stream *s, const struct replacement *e)
 {
     struct store_state st;
@@ -258,7 +261,7 @@ static enum store_rc make_room(struct stream *s, const struct replacement *e)
 
 enum store_rc bulk_removal_end_batch(struct stream *s)
 {
-    TURN_EXEMPT(); /* The size of a batch bounds it, except under a tier. */
+    TURN_EXEMPT(); /* The size of a batch bounds the work, except in a tiered stream. */
     struct byte_reader r = byte_reader_of(buf_view(&s->after));
     const uint64_t deadline = turn_spent() + TURN_SHARE / 2;
     uint64_t purged;

@@ -41,7 +41,8 @@ static void removed(void *c, uint64_t seq, int64_t now)
 
 static void purged(void *c, const struct stream_purged *p, int64_t now)
 {
-    const struct purge_report *report = CONTAINER_OF(p, struct purge_report, range); /* its first member */
+    /* `range` is the first member of the report. */
+    const struct purge_report *report = CONTAINER_OF(p, struct purge_report, range);
     if (p->some)
         consumer_removed_unknown(c, now);
     else

@@ -9,7 +9,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define GONE_MAX (1u << 20) /* bytes of what has gone, beyond which consumers count anew */
+/* Bytes of queued removals, beyond which consumers recount their pending messages. */
+#define GONE_MAX (1u << 20)
 
 bool registry_init(struct consumer_registry *m, uint64_t seed)
 {
@@ -65,7 +66,7 @@ static bool add_filters(struct consumer_registry *m, const struct consumer_confi
     return true;
 }
 
-/* Where the name stands, or would. */
+/* Returns the index of the name in the sorted list, or the index at which it would be inserted. */
 static size_t place_of(const struct consumer_registry *m, slice name)
 {
     size_t low = 0, high = m->count;
@@ -79,12 +80,13 @@ static size_t place_of(const struct consumer_registry *m, slice name)
     return low;
 }
 
-/* What is stored and may not be shown yet may be news for who has just come. */
+/* Records the messages that are stored but not visible yet as possible matches of a new or updated
+ * consumer. */
 static void note_hidden(struct stream *s, struct stream_consumer *who)
 {
     struct store_state st;
     store_state(s->store, &st);
-    who->quiet_from = st.last + 1; /* nothing is known about the messages before */
+    who->quiet_from = st.last + 1; /* Earlier messages may or may not match. */
     if (st.last <= s->view.visible)
         return;
     if (who->first_new == 0) {
@@ -95,7 +97,7 @@ static void note_hidden(struct stream *s, struct stream_consumer *who)
     who->last_new = st.last;
 }
 
-/* A source that keeps its place counts like any other consumer. */
+/* Only direct consumers are internal. The durable consumer of a source counts like any other consumer. */
 static bool is_internal(const struct consumer_config *c)
 {
     return c->direct;
@@ -208,7 +210,8 @@ bool stream_consumer_update(struct stream *s, struct stream_consumer *who,
     count_consumer(m, who->config, false);
     bool done = add_filters(m, config, who);
     if (!done)
-        add_filters(m, who->config, who); /* what was freed a moment ago is there */
+        /* Restores the old filters, in the memory that has just been freed. */
+        add_filters(m, who->config, who);
     else
         who->config = config;
     list_dead_letters(m, who, true);
@@ -238,7 +241,8 @@ void stream_consumer_leave(struct stream *s, struct stream_consumer *who, bool d
     size_t at = 0;
     while (m->list[at] != who)
         at++;
-    /* A consumer that starts with a list can hold messages below its floor (position_counts). */
+    /* A last-per-subject consumer starts with a list of sequences, and can hold messages below its floor
+     * (position_counts). */
     uint64_t floor =
         who->config->deliver_policy == DELIVER_LAST_PER_SUBJECT ? 0 : who->ops->floor(who->consumer);
     remove_filters(m, who->config, filter_count(who->config), who);
@@ -249,8 +253,9 @@ void stream_consumer_leave(struct stream *s, struct stream_consumer *who, bool d
         absent_note_consumer(s, who->config, true);
     m->count--;
     memmove(&m->list[at], &m->list[at + 1], (m->count - at) * sizeof(struct stream_consumer *));
-    /* A direct consumer may have kept jobs that others have acknowledged. Those of a copy's durable consumer
-     * stay, because the copy may be replacing that consumer. */
+    /* In a work queue, a direct consumer may have retained messages that other consumers have acknowledged,
+     * so a sweep follows. Messages retained by the durable consumer of a mirror or source stay, because that
+     * consumer may be about to be replaced. */
     bool kept_jobs = who->config->direct && s->config.retention == RETENTION_WORKQUEUE;
     free(who);
     if (deleted && (s->config.retention == RETENTION_INTEREST || kept_jobs))
@@ -296,7 +301,7 @@ void registry_fetched(const struct consumer_registry *m)
     }
 }
 
-/* ---- news ---- */
+/* ---- new messages ---- */
 
 struct with_matches {
     struct consumer_registry *consumer_registry;
@@ -316,7 +321,8 @@ static bool note_new(void *ctx, void *who)
     return true;
 }
 
-/* Whoever a lack of memory has hidden is told all the same: he looks for himself. */
+/* Records the sequence as a possible match of every consumer, for when the matches are unknown. Each consumer
+ * checks its own filters. */
 static void note_all(struct with_matches *n)
 {
     for (size_t i = 0; i < n->consumer_registry->count; i++)
@@ -447,8 +453,9 @@ static void report_removed(struct stream *s, int64_t now)
     s->view.evicted = false;
 }
 
-/* Queued removals come first: they must not be subtracted from a new count. They may cause a new count
- * themselves, from which the listed messages must not be subtracted either. */
+/* Reports a purge to all consumers. Queued removals are reported first, so that they are not subtracted from
+ * a new pending count. They may cause a recount themselves, so the list of purged messages is then left
+ * out. */
 void registry_report_purge(struct stream *s, struct purge_report report, int64_t now)
 {
     const struct consumer_registry *m = &s->consumer_registry;
@@ -497,7 +504,7 @@ void registry_rewound(struct stream *s, uint64_t last, int64_t now)
     stream_report_removals(s, now);
     for (size_t i = 0; i < m->count; i++) {
         struct stream_consumer *who = m->list[i];
-        who->quiet_from = last + 1; /* the sequences from there on will be used again */
+        who->quiet_from = last + 1; /* The sequences after `last` will be used again. */
         if (who->first_new > last)
             who->first_new = last + 1;
         who->ops->rewound(who->consumer, last, now);

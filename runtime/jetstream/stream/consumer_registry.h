@@ -36,16 +36,17 @@ static inline bool consumer_is_copier(const struct consumer_config *c)
 struct consumer_registry {
     struct stream_consumer **list; /* sorted by name */
     size_t count;
-    size_t internal;           /* how many are direct consumers of mirrors and sources */
-    size_t copiers;            /* how many belong to mirrors and sources, direct or not */
-    uint64_t workers;          /* the sum of the filter digests of the others */
-    uint64_t proposed_workers; /* that sum plus 1 while its fact is in flight */
+    size_t internal; /* how many are direct consumers of mirrors and sources */
+    size_t copiers;  /* how many belong to mirrors and sources, direct or not */
+    /* The sum of the filter digests of all consumers that are not counted in `copiers`. */
+    uint64_t workers;
+    uint64_t proposed_workers; /* `workers` plus 1 while the fact that records this sum is in flight. */
     struct byte_buf lost;      /* the names from absent_find_lost, each after its length */
-    /* How far this leader is with a restored stream's durables, and those of them that are deleted already.
-     */
+    /* This leader's progress with the assignments of a restored stream's durable consumers. `deleted_early`
+     * lists those consumers that have already been deleted. */
     enum { ASSIGNMENTS_KNOWN, ASSIGNMENTS_AWAITED, ASSIGNMENTS_PROPOSED } assignments;
     struct byte_buf deleted_early;
-    uint64_t latest_start; /* no consumer has a higher opt_start_seq */
+    uint64_t latest_start; /* An upper bound of the consumers' opt_start_seq. */
     struct filter_index *filters;
     struct stream_holder *holder; /* NULL: none */
     /* The name of a stored consumer that could not be opened; "*": several or unknown ones; empty: none. */
@@ -59,18 +60,20 @@ struct consumer_registry {
     struct byte_buf gone;                      /* removed messages that consumers have not been notified of */
     /* Too many messages were removed to list them, so consumers must count again. */
     bool many_gone;
-    bool some_requested;      /* not all of the queued removals are evictions */
-    struct byte_buf settled;  /* acknowledged sequences that retention has yet to check */
-    struct byte_buf unproven; /* those of them whose removal may not be durable, and which no sweep finds */
+    bool some_requested;     /* not all of the queued removals are evictions */
+    struct byte_buf settled; /* acknowledged sequences that retention has yet to check */
+    /* The acknowledged sequences whose removal may not be durable yet, and which no sweep would find. */
+    struct byte_buf unproven;
     /* The messages whose removal this leader has proposed, in a stream with discard new. `a` is the size, or
      * 0 if it is not known, and `b` the hash of the subject. */
     struct seqmap leaving;
     uint64_t leaving_bytes;
     uint64_t sweep_from; /* the next sequence of the sweep; 0: no sweep is running */
     uint64_t sweep_to;
-    uint64_t released_from;        /* the lowest sequence that retention has tried to remove; 0: none */
-    bool owes_sweep;               /* such a removal has failed, or may have been rolled back */
-    uint64_t early_from, early_to; /* acknowledged before this replica stored them; 0: none */
+    uint64_t released_from; /* the lowest sequence that retention has tried to remove; 0: none */
+    bool owes_sweep;        /* A removal by retention has failed, or may have been rolled back. */
+    /* The range of sequences that were acknowledged before this replica stored them, or 0. */
+    uint64_t early_from, early_to;
 };
 
 /* Initializes a zeroed registry. `seed` is random. Returns false on allocation failure. */

@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-/* ---- is it allowed? ---- */
+/* ---- validation ---- */
 
 static bool expects_something(const struct headers *h)
 {
@@ -43,7 +43,8 @@ enum verdict rule_increment(struct incoming *d)
 
 /* ---- totals of other streams that flow into this one ---- */
 
-/* {"stream":{"subject":"total"}}, one entry each, in order. */
+/* One entry of the Nats-Counter-Sources header, {"stream":{"subject":"total"}}. The entries are sorted by
+ * stream and subject. */
 struct origin {
     slice stream;
     slice subject;
@@ -83,7 +84,7 @@ static bool set_origin(struct origins *o, struct origin n)
     return true;
 }
 
-/* The subjects of one stream, behind its key. */
+/* Parses the object of subjects and totals that follows a stream's key. Returns false if it is malformed. */
 static bool read_stream(struct origins *o, struct codec_json *p, slice stream)
 {
     struct codec_json_token t;
@@ -108,7 +109,7 @@ static bool read_origins(struct origins *o, slice json)
     struct codec_json p;
     struct codec_json_token t;
     enum codec_json_event e;
-    o->cap = 1; /* one may be added */
+    o->cap = 1; /* This leaves room for one new entry. */
     for (size_t i = 0; i < json.len; i++)
         o->cap += json.ptr[i] == ':';
     o->list = arena_array(o->arena, o->cap, sizeof(struct origin));
@@ -146,7 +147,7 @@ static void write_origins(const struct origins *o, struct codec_out *out)
     codec_json_object_end(&w);
 }
 
-/* The part of a blank-separated text with that number. */
+/* Returns field `n`, counted from 0, of a space-separated text, or an empty slice. */
 static slice field(slice text, size_t n)
 {
     for (; n > 0; n--) {
@@ -182,7 +183,8 @@ static bool read_total(slice json, struct arena *a, struct decimal *out)
     return true;
 }
 
-/* What a source's message adds is what its total has grown by since the last one that came from there. */
+/* Sets the increment of a sourced message: the growth of its total since the last message from the same
+ * stream and subject. */
 static enum verdict count_source(struct incoming *d, struct origins *o, struct codec_out *incr)
 {
     struct decimal total, before = {0};
@@ -207,7 +209,7 @@ static enum verdict count_source(struct incoming *d, struct origins *o, struct c
     return incoming_set_header(d, HEADER_INCR, codec_out_slice(incr)) ? VERDICT_PASS : refuse_no_memory(d);
 }
 
-/* The new payload, {"val":"N"}, in the stream's buffer. */
+/* Writes the new payload, {"val":"N"}, into the stream's buffer and points `d->data` at it. */
 static enum verdict write_total(struct incoming *d, struct decimal last, struct decimal incr)
 {
     struct codec_out *out = &d->s->data;
@@ -254,10 +256,11 @@ static enum verdict count(struct incoming *d, const struct store_msg *last, stru
     return v;
 }
 
-/* Returns true if the messages in flight may evict the message `seq`, or one of themselves if that is 0. */
+/* Returns true if the messages in flight may evict the message `seq`. If `seq` is 0, returns true if they may
+ * evict one of their own number. */
 static bool may_be_evicted(const struct stream *s, uint64_t seq)
 {
-    enum { SMALLEST = 32 }; /* bytes of a counter's message */
+    enum { SMALLEST = 32 }; /* A lower bound of the bytes of a counter message. */
     const struct stream_config *c = &s->config;
     struct store_state st;
     store_state(s->store, &st);

@@ -22,7 +22,7 @@ struct decimal decimal_negated(struct decimal d)
     return (struct decimal){!d.negative && d.digits.len > 0, d.digits};
 }
 
-/* The digit with that place from the end. */
+/* Returns the digit at `place`, counted from the last digit, or 0 beyond the first digit. */
 static int digit(slice digits, size_t place)
 {
     return place < digits.len ? digits.ptr[digits.len - 1 - place] - '0' : 0;
@@ -42,7 +42,7 @@ void decimal_add(struct codec_out *out, struct decimal a, struct decimal b)
         a = b;
         b = swap;
     }
-    /* The greater one gives the sign; with another sign the smaller one is taken off it. */
+    /* `a` now has the larger magnitude and gives the sign. If the signs differ, `b` is subtracted from it. */
     int sign = a.negative == b.negative ? 1 : -1, carry = 0;
     size_t places = a.digits.len + 1, at = 0;
     uint8_t *p = codec_out_room(out, places + 1);

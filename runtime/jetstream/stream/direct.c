@@ -16,11 +16,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define STEP_SIZE  64          /* messages that one turn sends for one get */
-#define STEP_BYTES (256 << 10) /* and bytes, so that the client's connection is written to in between */
-#define OFFERS_MAX 20000       /* refusals by a full receiver that one get waits out: some seconds */
-#define MULTI_MAX  1024        /* subjects of one request */
-#define BYTES_MAX  (64 << 20)  /* of one answer, unless the request says less or the server more */
+#define STEP_SIZE 64 /* messages that one turn sends for one get */
+/* Bytes that one turn sends for one get, so that the client's connection is flushed in between. */
+#define STEP_BYTES (256 << 10)
+/* How often one get retries after a full receiver has refused a message. This amounts to some seconds. */
+#define OFFERS_MAX 20000
+#define MULTI_MAX  1024 /* subjects of one request */
+/* Bytes of one response, unless the request's max_bytes or the server's max_pending sets another limit. */
+#define BYTES_MAX (64 << 20)
 
 /* ---- the request ---- */
 
@@ -57,7 +60,7 @@ static const struct codec_json_table request_table =
 
 #define NO_SUBJECT SLICE_LIT("\r") /* a filter that no message matches */
 
-/* Why it makes no sense; NULL when it does. */
+/* Returns the error status for an invalid request, or NULL for a valid one. */
 static const char *check_request(const struct request *r)
 {
     bool last = r->last_by_subj.len > 0, next = r->next_by_subj.len > 0, multi = r->multi_last.count > 0;
@@ -70,7 +73,8 @@ static const char *check_request(const struct request *r)
     return NULL;
 }
 
-/* The form with the subject behind the stream's name takes nothing else. */
+/* Validates a request that has its subject after the stream name in the API subject. That form allows no
+ * other selector. Returns an error status or NULL. */
 static const char *check_subject(const struct request *r, slice subject)
 {
     bool alone = r->seq == 0 && r->last_by_subj.len == 0 && r->next_by_subj.len == 0 && r->batch == 0 &&
@@ -78,7 +82,7 @@ static const char *check_subject(const struct request *r, slice subject)
     return alone && subject.len > 0 ? NULL : "408 Bad Request";
 }
 
-/* ---- a get under way ---- */
+/* ---- a get in progress ---- */
 
 enum step { STEP_SEEK, STEP_COUNT, STEP_SEND, STEP_COUNT_AGAIN, STEP_END };
 
@@ -87,15 +91,16 @@ struct direct_get {
     struct stream *stream;
     struct request request;
     enum step step;
-    bool queued; /* something undurable was told: what comes after it must not overtake */
-    bool stale;  /* GET_STALE */
+    /* A reply is queued until its data is durable, so all later replies must be queued after it. */
+    bool queued;
+    bool stale; /* The get is served with GET_STALE. */
     struct store_cursor cursor;
-    struct expansion expansion; /* of multi_last */
-    uint64_t seq;               /* where to go on */
-    uint64_t pending;           /* matches still to come */
-    uint64_t valid_through;     /* the stream's last sequence when they were counted */
-    uint64_t last;              /* sequence of the message before */
-    unsigned refusals;          /* of its messages, by a receiver that was nearly full */
+    struct expansion expansion; /* The literal subjects for the filters of multi_last. */
+    uint64_t seq;               /* The sequence at which the get continues. */
+    uint64_t pending;           /* The number of matches that are still to be sent. */
+    uint64_t valid_through;     /* The stream's last sequence when `pending` was counted. */
+    uint64_t last;              /* The sequence of the last message that was sent. */
+    unsigned refusals;          /* How often a nearly full receiver has refused a message of this get. */
     int64_t sent;
     int64_t bytes;
     size_t reply_len;
@@ -112,7 +117,8 @@ static const char *stale_line(const struct direct_get *g)
     return g->stale ? "Midge-Stale: true\r\n" : "";
 }
 
-/* At once when what it tells is safe. */
+/* Sends one reply of the get. `safe` means that no crash can undo what it reports. An unsafe reply, and every
+ * reply after it, is queued. */
 static void send(struct stream *s, struct direct_get *g, slice hdr, slice data, bool safe)
 {
     const struct stream_message m = {.subject = reply_of(g), .hdr = hdr, .data = data};
@@ -230,7 +236,8 @@ static bool only_count(void *ctx, const struct store_msg *m, uint64_t remaining)
     return false;
 }
 
-/* Gives the filters of multi_last, as literal subjects when they would cost too much for one store call. */
+/* Sets `*out` to the filters of multi_last. They are expanded to literal subjects if they would cost too much
+ * for one store call. */
 static enum store_rc filters_of(struct stream *s, struct direct_get *g, size_t budget, uint64_t up_to,
                                 struct store_filter *out)
 {
@@ -259,8 +266,8 @@ static enum store_rc get_multi(struct stream *s, struct direct_get *g, size_t bu
         }
         up_to--;
     }
-    if (up_to > st.last &&
-        s->config.storage == STORE_FILE) { /* The Go server's memory store does not mind. */
+    /* The Go server's memory store accepts a sequence beyond its end. */
+    if (up_to > st.last && s->config.storage == STORE_FILE) {
         send_status(s, g, "404 No Results");
         return STORE_OK;
     }
@@ -272,7 +279,7 @@ static enum store_rc get_multi(struct stream *s, struct direct_get *g, size_t bu
         if (rc == STORE_OK && total == 0 && r->seq > 0) /* Matches below `seq` make an empty batch. */
             rc = store_last_msgs(s->store, filter, 0, up_to, MULTI_MAX, only_count, NULL, &total);
     } else if (rc == STORE_NOT_FOUND) {
-        rc = STORE_OK; /* with no results */
+        rc = STORE_OK; /* No subject matches, so the reply is "No Results". */
     }
     if (rc != STORE_OK && rc != STORE_TOO_MANY && rc != STORE_NOT_FOUND && rc != STORE_EOF)
         return rc;
@@ -330,7 +337,8 @@ static enum store_rc count_pending(struct stream *s, struct direct_get *g, size_
     return rc;
 }
 
-/* STORE_OK: there is nothing more to send; STORE_MORE: not in this turn. */
+/* Sends the next messages. Returns STORE_OK if nothing is left to send, and STORE_MORE if the get continues
+ * in a later turn. */
 static enum store_rc send_step(struct stream *s, struct direct_get *g)
 {
     struct store_msg m;
@@ -358,8 +366,8 @@ static enum store_rc send_step(struct stream *s, struct direct_get *g)
     return STORE_MORE;
 }
 
-/* Does what can be done now. Returns STORE_OK at the end, STORE_MORE, STORE_AGAIN, or an error to reply with.
- */
+/* Runs the get as far as possible in this turn. Returns STORE_OK at the end, STORE_MORE, STORE_AGAIN, or an
+ * error to reply with. */
 static enum store_rc advance(struct stream *s, struct direct_get *g, size_t budget)
 {
     struct store_state st;
@@ -377,7 +385,7 @@ static enum store_rc advance(struct stream *s, struct direct_get *g, size_t budg
         case STEP_SEND:
             rc = send_step(s, g);
             break;
-        case STEP_COUNT_AGAIN: /* what came meanwhile counts, too */
+        case STEP_COUNT_AGAIN: /* Messages that were stored during the get are pending too. */
             if (g->request.batch <= 0 || g->sent == 0)
                 return STORE_OK;
             store_state(s->store, &st);
@@ -438,7 +446,7 @@ static bool level_is_too_high(slice hdr)
     return header_number(&h, HEADER_API_LEVEL, &level) && level > JS_API_LEVEL;
 }
 
-/* Why it is refused; NULL: it is not. */
+/* Parses and validates the request. Returns the error status to reply with, or NULL. */
 static const char *read_request(struct request *r, const struct stream_message *m, const slice *subject)
 {
     if (m->hdr.len > 0 && level_is_too_high(m->hdr))

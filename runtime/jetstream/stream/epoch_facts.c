@@ -20,7 +20,8 @@ void stream_epochs_begin(struct stream *s, uint64_t term, uint64_t index)
     const struct stream_epochs *all = &s->view.epochs;
     uint8_t oldest = 0, value[3 * UV_MAX_BYTES];
     for (uint8_t slot = 0; slot < (uint8_t)EPOCHS_KEPT; slot++) {
-        if (all->slots[slot].term > term) /* All members have lost their terms. */
+        /* An epoch from a later term means that all members have lost their terms, so it is erased. */
+        if (all->slots[slot].term > term)
             (void)stream_record(s, FACT_EPOCH, slice_make(&slot, 1), SLICE_EMPTY);
         oldest = all->slots[slot].term < all->slots[oldest].term ? slot : oldest;
     }
@@ -51,7 +52,7 @@ void stream_epochs_take(struct stream *s, const struct fact *f)
 
 void stream_epochs_read(struct stream *s, slice facts)
 {
-    struct byte_reader r = byte_reader_of(slice_from(facts, 1)); /* after the version */
+    struct byte_reader r = byte_reader_of(slice_from(facts, 1)); /* Skips the version byte. */
     while (!r.bad && reader_left(&r) > 0) {
         const struct fact f = fact_read(&r);
         if (!r.bad)

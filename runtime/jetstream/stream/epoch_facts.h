@@ -11,12 +11,12 @@ struct stream_epochs *stream_epochs(struct stream *);
 /* Forgets all epochs, when the stream joins the Raft group of that name, or leaves one if the name is empty.
  */
 void stream_epochs_reset(struct stream *, slice group);
-/* [leader] Proposes an epoch if the term has leapt. Call it before the term's first message, with an index of
- * the term. After a failure the next leader does it. */
+/* [leader] Proposes an epoch if the term has jumped by more than RAFT_TERM_LEAP. Call it before the term's
+ * first message, with a log index of that term. If the proposal fails, the next leader makes it. */
 void stream_epochs_begin(struct stream *, uint64_t term, uint64_t index);
-/* Takes a fact of any kind. A new epoch wakes the consumers. */
+/* Updates the epochs from a fact, and ignores facts of other kinds. A new epoch wakes the consumers. */
 void stream_epochs_take(struct stream *, const struct fact *);
-/* Takes those in the result of stream_facts_write. */
+/* Updates the epochs from the encoded facts that stream_facts_write has produced. */
 void stream_epochs_read(struct stream *, slice facts);
 
 #endif

@@ -14,10 +14,11 @@
 
 struct expansion {
     bool begun;
-    struct subject_walk walk; /* of the filter `next` */
+    struct subject_walk walk; /* The progress within the filter `next`. */
     size_t next;              /* the first filter that is not expanded yet */
-    struct names found;       /* each value is the memory of its name */
-    slice *subjects;          /* the same names as a list, once complete */
+    /* The subjects found so far. Each value is the allocation that holds its name. */
+    struct names found;
+    slice *subjects; /* the same names as a list, once complete */
 };
 
 /* Returns true if one store call with these filters could take longer than a step. */

@@ -10,10 +10,10 @@
 #include <midge/subject.h>
 
 #define MARKER_MAX   160 /* bytes of headers */
-#define EXPIRE_COST  10  /* of one message, in the units of a budget */
+#define EXPIRE_COST  10  /* The cost of expiring one message, in the units of a budget. */
 #define EXPIRE_APART (250 * (NS_PER_SECOND / 1000))
 
-/* Says already that its subject is gone. */
+/* Returns true if the headers are those of a delete marker or a KV purge, which needs no further marker. */
 static bool is_marker(slice hdr)
 {
     struct headers h;
@@ -22,7 +22,8 @@ static bool is_marker(slice hdr)
            slice_eq_str(header_value(&h, HEADER_KV_OPERATION), "PURGE");
 }
 
-/* With markers the store removes nothing itself. What it names is dealt with when it has returned. */
+/* The store's callback for an expired message. With delete markers the store removes nothing itself, so the
+ * message is queued and handled after the store call has returned. */
 void on_expired(void *ctx, const struct store_msg *m, enum store_expire_why why, bool last_of_subject)
 {
     struct stream *s = ctx;
@@ -46,7 +47,8 @@ void warn_of_full_stream(struct stream *s, const char *what, slice subject, int6
                (int)slice_first(subject, 256).len, (const char *)subject.ptr);
 }
 
-/* Its rollup removes what has expired. Returns false when a limit or the quota refuses it. */
+/* Stores a subject's delete marker, whose rollup removes the expired message. Returns false if a limit or the
+ * quota refuses it. */
 static bool store_marker(struct stream *s, slice subject, int64_t now)
 {
     uint8_t block[MARKER_MAX];
@@ -88,7 +90,8 @@ static bool lacks_room_for_marker(const struct stream *s, slice subject)
            (l->max_bytes > 0 && bytes > (uint64_t)l->max_bytes);
 }
 
-/* `late`: an update of the limits has queued the messages, and their subjects may have new ones by now. */
+/* Removes the queued expired messages and stores their markers. `late` means that an update of the limits has
+ * queued them, so their subjects may have newer messages by now. */
 static void handle_expired(struct stream *s, bool late, int64_t now)
 {
     struct byte_buf expired = s->expired;

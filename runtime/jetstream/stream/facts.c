@@ -2,11 +2,13 @@
 
 /* The index holds the current version of each fact. */
 struct fact_version {
-    struct table_link link; /* first */
+    struct table_link link; /* Must be the first member. */
     struct fact fact;
-    struct fact_version *replaced;      /* NULL once this version is settled */
-    struct fact_version *older, *newer; /* among the changes that can be undone */
-    uint64_t seq;                       /* at least fact.as_of, and never falls along that list */
+    /* The previous version of the fact, or NULL once this version is settled. */
+    struct fact_version *replaced;
+    struct fact_version *older, *newer; /* The neighbours in the list of changes that can be undone. */
+    /* The sequence that orders that list. It is at least fact.as_of and never decreases along the list. */
+    uint64_t seq;
     bool settled;
     uint8_t bytes[];
 };

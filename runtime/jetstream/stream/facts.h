@@ -14,21 +14,26 @@
 
 /* These values are stored. Only the capital letters travel in snapshots and backups. */
 enum fact_kind {
-    FACT_POSITION = 'P',   /* by source: how far it was copied */
-    FACT_ATTACHMENT = 'A', /* by source: where its consumer on the origin began */
+    FACT_POSITION = 'P',   /* Named by source: how far the source has been copied. */
+    FACT_ATTACHMENT = 'A', /* Named by source: where its consumer on the origin began. */
     FACT_ORIGIN = 'O',     /* the identity of a mirror's origin */
     FACT_MIRRORING = 'M',  /* a mirror's durable consumer on its origin */
     FACT_STANDING = 'N',   /* whether a mirror has caught up, and whether its origin replies */
-    FACT_ANCESTOR = 'I',   /* by identity: the last sequence of the stream that a backup was taken from */
-    FACT_FORMER = 'F',     /* by source: what it has copied from the origins that were replaced since */
-    FACT_AWAITED = 'C',    /* the digest of the consumers' filters at a backup, and its last sequence */
-    FACT_SCHEDULE = 'S',   /* by subject: when its schedule fires next, or that it was cancelled */
-    FACT_WORKERS = 'W',    /* the digest of the filters of a copied work queue's other consumers */
-    FACT_EPOCH = 'E',      /* by slot: a term of its Raft group that began after `as_of` (epoch_facts.h) */
-    FACT_VOLATILE = 'v',   /* by durable with mem_storage: whether a restart has ended it, and its filters */
+    /* Named by stream identity: the last sequence of the stream that a backup was taken from. */
+    FACT_ANCESTOR = 'I',
+    /* Named by source: what the source has copied from origins that have been replaced since. */
+    FACT_FORMER = 'F',
+    FACT_AWAITED = 'C',  /* the digest of the consumers' filters at a backup, and its last sequence */
+    FACT_SCHEDULE = 'S', /* Named by subject: when its schedule fires next, or that it was cancelled. */
+    /* The digest of the filters of a work queue's consumers, except those of mirrors and sources. */
+    FACT_WORKERS = 'W',
+    /* Named by slot: a term of the stream's Raft group that began after `as_of` (epoch_facts.h). */
+    FACT_EPOCH = 'E',
+    /* Named by a durable consumer with mem_storage: whether a restart has ended it, and its filters. */
+    FACT_VOLATILE = 'v',
     FACT_LAST_ID = 'l',    /* the ID of the message `as_of` */
     FACT_BATCH = 'b',      /* the length and timestamp of the atomic batch that begins at `as_of` */
-    FACT_ROLLUP = 'r',     /* by slot: what the message `as_of` replaces */
+    FACT_ROLLUP = 'r',     /* Named by slot: what the message `as_of` replaces. */
     FACT_UNSEARCHED = 'u', /* the first message that may show a newer position than the facts do */
 };
 
@@ -42,7 +47,7 @@ struct fact {
 struct facts {
     struct table index;
     struct fact_version *oldest, *newest; /* the changes that can be undone */
-    uint64_t settled_through;             /* no other fact has a higher `as_of` */
+    uint64_t settled_through;             /* No settled fact has a higher `as_of`. */
     bool had_attachment;                  /* a FACT_ATTACHMENT was set, so the stream has or had a source */
 };
 
@@ -60,7 +65,8 @@ static inline uint64_t fact_number(const struct fact *f)
 
 /* Copies the fact into the table. Returns false and changes nothing on allocation failure. */
 bool facts_set(struct facts *, const struct fact *);
-/* Return the current fact, or the one that no undo can take back. NULL: there is none. */
+/* facts_get returns the current fact, and facts_get_settled the latest one that cannot be undone. Both return
+ * NULL if there is none. */
 const struct fact *facts_get(const struct facts *, enum fact_kind, slice name);
 const struct fact *facts_get_settled(const struct facts *, enum fact_kind, slice name);
 /* Returns the fact that facts_undo with `last` would leave, or NULL. */

@@ -18,21 +18,23 @@
 
 struct fast_batch {
     struct fast_batch *next;
-    uint64_t last;        /* the highest batch sequence taken in */
-    uint64_t landed;      /* up to here all is decided */
-    uint64_t acked;       /* what the last ack said */
-    uint64_t stored;      /* stream sequence of its last message; 0: none */
-    uint64_t coming;      /* messages that were proposed and are not applied yet */
-    uint64_t mark;        /* the reply_mark of its latest message */
-    enum store_rc failed; /* not STORE_OK: a failed write has taken some of its messages back */
+    uint64_t last;   /* The highest batch sequence that was received. */
+    uint64_t landed; /* All messages through this batch sequence are stored or refused. */
+    uint64_t acked;  /* The batch sequence in the last ack. */
+    uint64_t stored; /* The stream sequence of the batch's last stored message, or 0. */
+    uint64_t coming; /* messages that were proposed and are not applied yet */
+    uint64_t mark;   /* the reply_mark of its latest message */
+    /* STORE_OK, or the error of a failed write that has rolled back some of the batch's messages. */
+    enum store_rc failed;
     int64_t touched;
     bool gap_ok;
-    bool ends;         /* when nothing is coming any more; until then it takes nothing in */
-    uint16_t flow;     /* messages between two acks at present */
-    uint16_t flow_max; /* and what its publisher allows */
+    bool ends;         /* The batch accepts no more messages, and ends when `coming` reaches 0. */
+    uint16_t flow;     /* The current number of messages between two acks. */
+    uint16_t flow_max; /* The highest `flow` that the publisher allows. */
     size_t id_len;
     uint8_t id[ID_MAX];
-    struct codec_out reply; /* of its last message: there a new leader tells where the batch stands */
+    /* The reply subject of the batch's last message. A new leader reports the batch's progress there. */
+    struct codec_out reply;
 };
 
 /* ---- open batches ---- */
@@ -81,19 +83,20 @@ void fast_batches_expire(struct stream *s, int64_t now)
             drop(s, at);
             continue;
         }
-        if (!b->ends) /* its publisher only waits for the log */
+        if (!b->ends) /* A batch that is ending only waits for the Raft log, and does not time out. */
             s->fast_at = sooner(s->fast_at, b->touched + timeout);
         at = &(*at)->next;
     }
 }
 
-/* The pace at which a publisher begins. */
+/* Returns the number of messages between two acks with which a batch begins. */
 static uint16_t first_flow(const struct stream *s, uint16_t max)
 {
     return s->fast_open > 1 ? 1 : max < FLOW_MAX ? max : FLOW_MAX;
 }
 
-/* NULL: there are too many. */
+/* Opens a batch and returns its link in the list. Returns NULL if too many are open, or on allocation
+ * failure. */
 static struct fast_batch **open_batch(struct stream *s, const struct fast_position *p, int64_t now)
 {
     size_t max = s->options.batches.fast_per_stream > 0 ? s->options.batches.fast_per_stream : OPEN_MAX;
@@ -118,7 +121,7 @@ static struct fast_batch **open_batch(struct stream *s, const struct fast_positi
     return &s->fast;
 }
 
-/* ---- what its publisher is told ---- */
+/* ---- replies to the publisher ---- */
 
 static void send_ack(struct stream *s, slice reply, const struct fast_batch *b)
 {
@@ -152,7 +155,7 @@ static void send_error(const struct incoming *d, uint64_t seq)
                              d->reveals_state ? reply_mark(d->s) : 0);
 }
 
-/* The batch is over; `seq` is that of its last message in the stream. */
+/* Sends the final PubAck of a batch. `seq` is the stream sequence of its last message. */
 static void send_batch_end(const struct incoming *d, const struct fast_batch *b, uint64_t seq, bool duplicate,
                            uint64_t count)
 {
@@ -169,7 +172,8 @@ static void send_batch_end(const struct incoming *d, const struct fast_batch *b,
         reply_despite_no_ack(d->s, d->entry->message.reply, codec_out_slice(out), reply_mark(d->s));
 }
 
-/* An ack when it is due; then the pace changes with the number of open batches. */
+/* Sends an ack if one is due, with the ack interval adapted to the number of open batches. Returns true if it
+ * has sent one. */
 static bool acknowledge(const struct incoming *d, struct fast_batch *b)
 {
     if (b->landed < b->acked + b->flow)
@@ -185,14 +189,15 @@ static bool acknowledge(const struct incoming *d, struct fast_batch *b)
     return true;
 }
 
-/* Duplicates and refused messages count, too, once nothing before them is on its way. */
+/* Advances `landed` over duplicates and refused messages, once no message of the batch is in flight. */
 static void settle(struct fast_batch *b)
 {
     if (b->coming == 0)
         b->landed = b->last;
 }
 
-/* true: it ends now, and is no more. */
+/* Sends the final PubAck and frees the batch if it is ending and has no message in flight. Returns true if it
+ * was freed. */
 static bool end_when_landed(const struct incoming *d, struct fast_batch **at)
 {
     if (!(*at)->ends || (*at)->coming > 0)
@@ -224,7 +229,7 @@ static bool end_if_failed(struct incoming *d, struct fast_batch **at)
     return true;
 }
 
-/* ---- what became of a message ---- */
+/* ---- the outcome of a message ---- */
 
 static void stored(const struct incoming *d, const struct fast_position *p, struct fast_batch **at,
                    uint64_t seq)
@@ -234,7 +239,8 @@ static void stored(const struct incoming *d, const struct fast_position *p, stru
     b->mark = reply_mark(d->s);
     b->landed = p->seq;
     settle(b);
-    (void)out_set(&b->reply, d->entry->message.reply); /* without memory it is only not told there */
+    /* On allocation failure, only the progress report of a new leader is lost. */
+    (void)out_set(&b->reply, d->entry->message.reply);
     if (!end_when_landed(d, at))
         acknowledge(d, b);
 }
@@ -256,7 +262,7 @@ static void refused(const struct incoming *d, const struct fast_position *p, str
     end_when_landed(d, at);
 }
 
-/* It is in the stream, or (`of` 0) will soon be. */
+/* Handles a duplicate. `of` is the sequence of the original, or 0 if the original is still in flight. */
 static void repeated(const struct incoming *d, const struct fast_position *p, struct fast_batch **at,
                      uint64_t of)
 {
@@ -280,8 +286,8 @@ static void repeated(const struct incoming *d, const struct fast_position *p, st
 
 /* ---- with several replicas ---- */
 
-/* All replicas read from its reply subject where it stands in the batch: an import's says that in a header.
- */
+/* Proposes a message of the batch. Every replica reads the position in the batch from the reply subject. An
+ * imported message has the publisher's reply subject in Nats-Request-Info, so that header is kept. */
 static bool propose(struct incoming *d)
 {
     struct stream_entry e = {
@@ -300,7 +306,8 @@ static bool propose(struct incoming *d)
     return propose_message(d, &e);
 }
 
-/* Another replica leads, or did when it took the message in: we only keep up with the batch. */
+/* Tracks the progress of a batch without sending acks, for a message that another replica has admitted as the
+ * leader. */
 static void follow(const struct incoming *d, const struct fast_position *p, struct fast_batch **at,
                    uint64_t seq)
 {
@@ -310,7 +317,7 @@ static void follow(const struct incoming *d, const struct fast_position *p, stru
         return;
     }
     if (*at == NULL && (at = open_batch(d->s, p, d->now)) == NULL)
-        return; /* if we come to lead, its publisher has to begin anew */
+        return; /* If this replica becomes the leader, the publisher has to start the batch again. */
     struct fast_batch *b = *at;
     b->last = b->landed = p->seq;
     b->stored = seq;
@@ -392,7 +399,7 @@ static enum verdict admit(struct incoming *d)
                          : stream_admit(d);
     if (v == VERDICT_LATER && d->s->tier != NULL) /* The batch has counted the message, and cannot wait. */
         return refuse_text(d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_UNAVAILABLE));
-    /* The first one of that id is on its way. */
+    /* A message whose ID is already in flight counts as a duplicate. */
     return v == VERDICT_REFUSED && d->why->error == JS_ERR_STREAM_DUPLICATE_MESSAGE_CONFLICT
                ? VERDICT_DUPLICATE
                : v;
@@ -439,12 +446,13 @@ static void store_one(struct incoming *d, const struct fast_position *p, struct 
         refused(d, p, at);
 }
 
-/* In its order, or behind a gap that its publisher can live with. */
+/* Accepts a message that is next in its batch, or that follows a gap which the publisher allows. Any other
+ * message ends the batch. */
 static void take(struct incoming *d, const struct fast_position *p, struct fast_batch **at)
 {
     struct fast_batch *b = *at;
     if (b->ends)
-        return; /* its publisher is about to be told */
+        return; /* The publisher is about to get the final PubAck. */
     if (p->seq != b->last + 1) {
         send_gap(d, b->last + 1, p->seq);
         if (!b->gap_ok || p->seq <= b->last) {
@@ -484,7 +492,8 @@ static enum verdict find_or_open(struct incoming *d, const struct fast_position 
         if ((*at = open_batch(d->s, p, d->now)) == NULL)
             return refuse(d, JS_ERR_BATCH_PUBLISH_TOO_MANY_INFLIGHT);
     }
-    if ((**at)->ends || !header_number(&d->headers, HEADER_API_LEVEL, &level)) /* Its last reply is owed. */
+    /* A batch that is ending must stay until its final reply is sent. */
+    if ((**at)->ends || !header_number(&d->headers, HEADER_API_LEVEL, &level))
         return VERDICT_PASS;
     if (level <= JS_API_LEVEL && incoming_remove_header(d, HEADER_API_LEVEL))
         return VERDICT_PASS;

@@ -4,9 +4,9 @@
 
 #include <midge/headers.h>
 
-#define FLOW_LEAST 10 /* of a publisher who names none */
+#define FLOW_LEAST 10 /* Messages between two acks if the publisher gives no valid number. */
 
-/* The last token of *rest, which is cut off; false: there is none before it. */
+/* Moves the last token of `*rest` to `*token`. Returns false if no other token precedes it. */
 static bool take_last(slice *rest, slice *token)
 {
     for (size_t i = rest->len; i-- > 0;) {
@@ -30,7 +30,7 @@ static bool read_number(slice text, uint64_t *out)
     return text.len > 0;
 }
 
-/* PREFIX.id.flow.gap.seq.op.$FI */
+/* Parses a reply subject of the form PREFIX.id.flow.gap.seq.op.$FI. Returns false if it is malformed. */
 static bool read_place(slice reply, struct fast_position *p)
 {
     slice op, seq, gap, flow;
@@ -55,7 +55,8 @@ struct request_info {
 };
 static const struct codec_json_field info_rows[] = {
     CODEC_JSON_FIELD(struct request_info, reply, "reply", CODEC_JSON_T_STRING, 0),
-    CODEC_JSON_FIELD(struct request_info, reply, "rply", CODEC_JSON_T_STRING, 0), /* of some servers */
+    /* Some servers use this key. */
+    CODEC_JSON_FIELD(struct request_info, reply, "rply", CODEC_JSON_T_STRING, 0),
 };
 static const struct codec_json_table info_table =
     CODEC_JSON_TABLE("server.ClientInfo", struct request_info, info_rows);
@@ -65,7 +66,8 @@ static bool is_fast(slice reply)
     return reply.len > 4 && slice_eq_str(slice_from(reply, reply.len - 4), ".$FI");
 }
 
-/* The reply subject that the publisher gave; the import's when there is no other. */
+/* Returns the publisher's original reply subject from Nats-Request-Info, or the message's own if that header
+ * is absent or malformed. */
 static slice said_reply(const struct stream_message *m, char text[FAST_REPLY_MAX])
 {
     struct request_info info = {0};

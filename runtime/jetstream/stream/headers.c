@@ -11,7 +11,7 @@ slice header_name(enum header name)
     return names[name];
 }
 
-/* Offset of the next CR LF from `at` on, or the end. */
+/* Returns the offset of the first CR LF at or after `at`, or the length of the block. */
 static size_t line_end(slice block, size_t at)
 {
     while (at < block.len) {

@@ -10,7 +10,9 @@
 #define FACTS_VERSION 1
 #define PRUNE_MIN     1024 /* facts */
 #define IDS_FILE_MAX  2000000
-#define WORTH_A_FILE  (UINT64_C(1) << 20) /* bytes of messages that a start would otherwise read */
+/* Bytes of messages from which a checkpoint file is worth writing, because recovery would otherwise read
+ * them. */
+#define WORTH_A_FILE (UINT64_C(1) << 20)
 
 /* ---- changes ---- */
 
@@ -161,7 +163,7 @@ bool stream_record(struct stream *s, enum fact_kind kind, slice name, slice valu
     return done;
 }
 
-/* Only the last ID of a turn is recorded, which precedes that turn's commit. */
+/* Records the last message ID as a fact. This happens once per turn, before that turn's commit. */
 static void note_last_id(struct stream *s)
 {
     if (s->last_id.len == 0 || s->last_id.len > LAST_ID_MAX || s->config.has_mirror ||
@@ -198,8 +200,9 @@ void stream_facts_write(const struct stream *s, struct byte_buf *out)
     }
 }
 
-/* A position stays, because this replica may have found it in later messages. A snapshot without facts hides
- * the firings of schedules. */
+/* Returns true for a fact that a snapshot replaces. A source position stays, because this replica may have
+ * found it in later messages. A snapshot without facts only invalidates the schedule facts, because it does
+ * not show which schedules have fired. */
 static bool is_replaced(void *has_facts, const struct fact *f)
 {
     return *(bool *)has_facts ? fact_is_shared(f->kind) && f->kind != FACT_POSITION
@@ -270,7 +273,7 @@ bool stream_history_read(struct stream *s, slice bytes, uint64_t last)
 {
     struct byte_reader r = byte_reader_of(bytes);
     uint64_t through;
-    msg_ids_undo(&s->ids, last); /* the entries that follow add theirs again */
+    msg_ids_undo(&s->ids, last); /* The log entries after `last` add their IDs again. */
     if (bytes.len == 0) {
         recover_last_id(s, last);
         return true;
@@ -338,7 +341,8 @@ enum store_rc stream_history_open(struct stream *s, struct store *store, const s
                : STORE_NO_MEMORY;
 }
 
-/* A file without IDs records that the messages have none, which spares the next start reading them. */
+/* Returns true if ids.db is to be written. A file without IDs records that the messages have none, so that
+ * recovery need not read them. */
 static bool needs_ids_file(const struct stream *s, int64_t now)
 {
     struct store_state st;
@@ -366,7 +370,7 @@ bool stream_checkpoint_write(const struct stream *s, enum checkpoint_file file, 
 
 void stream_history_close(struct stream *s)
 {
-    if (stream_finish_removal(s) != STORE_OK) /* The next start repeats it, as after a crash. */
+    if (stream_finish_removal(s) != STORE_OK) /* Recovery repeats the removal, as it does after a crash. */
         return;
     history_turn(s);
     /* tier.db is saved after this. If that fails, the next start has to repeat the rollups. */

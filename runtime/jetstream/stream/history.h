@@ -13,7 +13,7 @@
 #include "jetstream/stream/facts.h"
 #include "jetstream/stream/stream.h"
 
-/* ---- checkpoint files, which other servers read and which shorten a start ---- */
+/* ---- checkpoint files, which other servers read and which shorten recovery ---- */
 
 enum checkpoint_file { CHECKPOINT_IDS, CHECKPOINT_SCHEDULES, CHECKPOINT_SOURCES, CHECKPOINT_FILES };
 
@@ -63,7 +63,7 @@ void stream_history_write(const struct stream *, struct byte_buf *);
  * stream_history_write; if they are empty, the stream keeps what it knows itself. Returns false if the
  * bytes are malformed. */
 bool stream_history_read(struct stream *, slice bytes, uint64_t last);
-/* The same pair for the facts. */
+/* Write and read the facts, as stream_history_write and stream_history_read do for the message IDs. */
 void stream_facts_write(const struct stream *, struct byte_buf *);
 enum store_rc stream_facts_read(struct stream *, slice bytes, uint64_t last);
 /* Takes a position from the Go server's part of a snapshot that ends at `as_of`, unless a later one is known.
@@ -71,7 +71,8 @@ enum store_rc stream_facts_read(struct stream *, slice bytes, uint64_t last);
 bool stream_restore_position(struct stream *, slice name, uint64_t seq, slice identity, uint64_t as_of);
 /* Appends the sources.db that a backup carries, with the facts. */
 void stream_backup_history(const struct stream *, struct byte_buf *);
-/* If the stream was restored, writes the member that tells a mirror or source from which backups. */
+/* If the stream was restored, writes the JSON member from which a mirror or source learns the backups that it
+ * descends from. */
 void stream_ancestors_write(const struct stream *, struct codec_json_writer *);
 
 /* Returns the timestamp of the stream's last message, even if that is gone, or STORE_TIME_NONE. A replica

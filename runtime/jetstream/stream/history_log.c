@@ -1,9 +1,9 @@
 /* Keeps a stream's history in the notes of its file store (store/notes.h).
  *
- * The notes of a message are added before the message, and taken back if the store refuses it. A message
- * that changes no history has none. A start drops the notes after the store's last sequence.
+ * The notes of a message are added before the message, and retracted if the store refuses it. A message
+ * that changes no history has none. Recovery drops the notes after the store's last sequence.
  *
- * The note of a stored message's ID is deferrable, because the message has that ID too. A start reads the
+ * The note of a stored message's ID is deferrable, because the message has that ID too. Recovery reads the
  * messages whose notes can be missing before anything removes one.
  * docs/internals/file-formats.md has the bytes. */
 #include "jetstream/stream/stream_private.h"
@@ -22,17 +22,18 @@ enum note_type {
     NOTE_MESSAGE,        /* the sequence and timestamp of the message whose notes follow */
     NOTE_ID,             /* that message's ID */
     NOTE_CLOSED,         /* the stream was closed at this sequence */
-    NOTE_FOUND,   /* a start has derived the next note from a message, whose other history may be missing */
+    NOTE_FOUND,   /* Recovery has derived the next note from a message, whose other history may be missing. */
     NOTE_NEXT_ID, /* stands for a NOTE_MESSAGE of the next sequence, and its NOTE_ID */
 };
 
-/* So many bytes of messages may follow a note that was not deferrable. It bounds what a start reads at once.
- */
+/* The most bytes of messages that may follow a note that was not deferrable. This bounds what recovery reads
+ * at once. */
 #define DEFERRED_MAX   (UINT64_C(16) << 20)
 #define MESSAGE_WEIGHT 128 /* bytes that each message counts besides its own */
 
-/* A checkpoint is due when the log exceeds the sum of these. IDs weigh much, because copying many would hold
- * the thread. A large window instead stays in the previous file until it has expired. */
+/* A checkpoint is due when the log exceeds the sum of these allowances. The allowance per ID is large,
+ * because copying many IDs would block the thread. A large duplicate window instead stays in the previous
+ * file until it has expired. */
 #define LOG_BYTES_MIN     (UINT64_C(1) << 20)
 #define LOG_BYTES_BY_FACT 512
 #define LOG_BYTES_BY_ID   2048
@@ -42,7 +43,8 @@ static struct notes_status status_of(const struct stream *s)
     return store_notes_status(s->history.store);
 }
 
-/* Raft keeps the history of a replica, unless its log may end or a snapshot cannot hold its IDs. */
+/* Returns true if the stream writes notes. A replica normally does not, because Raft keeps its history. The
+ * exceptions are a Raft log that may end, and more IDs than a snapshot can hold. */
 bool history_log_is_used(const struct stream *s)
 {
     if (s->history.store == NULL)
@@ -91,7 +93,8 @@ static struct byte_buf *begin_note(struct stream *s)
     return &s->history.note;
 }
 
-/* `shown_by` is the message from which a start can derive the note, or 0. */
+/* Adds the finished note to the store, and returns false on failure. `shown_by` is the sequence of a message
+ * from which recovery can derive the note, which makes it deferrable, or 0. */
 static bool end_note(struct stream *s, uint64_t shown_by)
 {
     const slice note = buf_view(&s->history.note);
@@ -99,7 +102,8 @@ static bool end_note(struct stream *s, uint64_t shown_by)
                                                      : store_note(s->history.store, note));
 }
 
-/* A tier, and max_age without a duplicate window, remove messages before a start can read their IDs. */
+/* Returns true if ID notes may be deferred. A tier, and max_age without a duplicate window, forbid that: they
+ * remove messages before recovery can read their IDs. */
 static bool may_defer(const struct stream *s)
 {
     return !is_replicated(s) && s->tier == NULL && s->config.duplicate_window > 0;
@@ -129,7 +133,8 @@ static void put_key(struct stream *s, struct msg_id_key key)
     buf_u32(&s->history.note, key.more);
 }
 
-/* Returns true if the log takes notes. One that misses a note becomes stale. */
+/* Returns true if the log accepts notes. An unused log is marked stale, because it is about to miss a
+ * note. */
 static bool is_open(struct stream *s)
 {
     if (history_log_is_used(s))
@@ -198,7 +203,8 @@ bool history_log_id(struct incoming *d, slice id)
     return end_message(d, may_defer(s) && !d->no_interest && h->deferrable > 0);
 }
 
-/* A start trusts the log through its highest sequence, so that must not rise before recovery has ended. */
+/* Recovery trusts the log through its highest sequence, so no note may raise that sequence before recovery
+ * has ended. */
 bool history_log_fact(struct stream *s, const struct fact *f)
 {
     if (!s->ready && f->as_of > 0)
@@ -220,7 +226,8 @@ void history_log_retract(const struct incoming *d)
     d->s->history.noted_seq = d->s->history.deferrable = 0;
 }
 
-/* On a full disk the removal comes first, because it may be the only way to free space. */
+/* On a full disk the caller's removal goes ahead without a checkpoint, because it may be the only way to free
+ * space. */
 bool history_log_after_failure(struct stream *s)
 {
     struct store_status status;
@@ -230,7 +237,8 @@ bool history_log_after_failure(struct stream *s)
     return files_full(status.failure) || history_log_prepare(s);
 }
 
-/* Notes would make every commit need the journal, also those that free a full disk. */
+/* Returns true if notes may be written without a message. That is not so after a store failure: notes would
+ * make every commit need the journal, even the commits that free a full disk. */
 static bool may_write_unasked(struct stream *s)
 {
     struct store_status status;
@@ -266,7 +274,7 @@ void history_log_close(struct stream *s)
     struct byte_buf *note = begin_note(s);
     buf_u8(note, NOTE_CLOSED);
     buf_uv(note, stream_visible(s));
-    if (end_note(s, 0)) /* Otherwise the next start reads more messages. */
+    if (end_note(s, 0)) /* If this fails, the next recovery only has to read more messages. */
         store_notes_flush(s->history.store);
 }
 
@@ -274,11 +282,11 @@ void history_log_close(struct stream *s)
 
 struct loading {
     struct stream *s;
-    uint64_t last;   /* of the store */
+    uint64_t last;   /* The store's last sequence. */
     int64_t expired; /* IDs up to this time have left the window */
-    uint64_t seq;    /* of the last NOTE_MESSAGE, like `ts` */
+    uint64_t seq;    /* The sequence of the last NOTE_MESSAGE. `ts` is its timestamp. */
     int64_t ts;
-    uint64_t check_seq; /* the last of them that the store has reached, like `check_ts` */
+    uint64_t check_seq; /* The last noted sequence that the store has reached. `check_ts` is its timestamp. */
     int64_t check_ts;
 };
 
@@ -311,7 +319,7 @@ static enum store_rc load_id(struct loading *l, struct byte_reader *r)
     return !counts || msg_ids_add_key(&l->s->ids, key, l->seq, l->ts) ? STORE_OK : STORE_NO_MEMORY;
 }
 
-/* Sets *seq to the sequence that the note speaks of. */
+/* Loads one note, and sets `*seq` to the sequence that it refers to. */
 static enum store_rc load_note(struct loading *l, struct byte_reader *r, uint64_t *seq)
 {
     struct stream *s = l->s;
@@ -397,7 +405,7 @@ enum store_rc history_log_read(struct stream *s, uint64_t last, int64_t now)
     return STORE_OK;
 }
 
-/* ---- the notes that a crash has taken ---- */
+/* ---- deferred notes that a crash has lost ---- */
 
 static bool end_found(struct stream *s, uint64_t seq)
 {
@@ -429,7 +437,7 @@ static bool find_last_id(struct stream *s, const struct store_msg *m)
 
 enum store_rc history_log_find_deferred(struct stream *s, int64_t now)
 {
-    TURN_EXEMPT(); /* DEFERRED_MAX bounds it, and no removal may come first. */
+    TURN_EXEMPT(); /* DEFERRED_MAX bounds the work, which must end before any message is removed. */
     struct store_state st;
     struct store_msg m;
     if (s->history.through == 0 || is_replicated(s))

@@ -48,7 +48,7 @@ bool stream_remove_own(struct stream *s, uint64_t seq)
         enum store_rc rc = store_remove(s->store, seq, STORE_REMOVE, &removed);
         ok = rc == STORE_OK || rc == STORE_NOT_FOUND;
     }
-    if (ok) /* A turn after a failure would only repeat it. */
+    if (ok) /* After a failure the stream is not woken, because the next turn would only fail again. */
         stream_wake(s, STREAM_NOW);
     return ok;
 }

@@ -28,8 +28,8 @@ void stream_set_holder(struct stream *, struct stream_holder *);
 /* A consumer as this replica knows it. The slices are valid until the consumer changes. */
 struct holder_consumer {
     slice name, filter;
-    uint64_t delivered;  /* it has delivered or passed the messages up to this sequence */
-    uint64_t deliveries; /* counts them, with the repeats */
+    uint64_t delivered;  /* The consumer has delivered or skipped the messages up to this sequence. */
+    uint64_t deliveries; /* The number of deliveries, including redeliveries. */
 };
 /* Gets the consumer that comes `skip` places after the first one whose name is not below `name`. Returns
  * false if there is none. */

@@ -3,7 +3,7 @@
 
 #include <midge/headers.h>
 
-/* The block goes to whichever buffer it does not lie in. */
+/* Empties and returns the one of the stream's two header buffers that does not hold the current headers. */
 static struct codec_out *other_buffer(struct incoming *d)
 {
     struct stream *s = d->s;
@@ -36,12 +36,13 @@ bool incoming_remove_header(struct incoming *d, enum header name)
         return false;
     if (!header_found(&d->headers, name))
         return true;
-    out = other_buffer(d); /* the publisher has repeated it */
+    out = other_buffer(d); /* The publisher has sent the header more than once. */
     codec_headers_strip(out, d->hdr, header_name(name));
     return take(d, out);
 }
 
-/* A status in the first line is not stored; a block that had nothing else is none. */
+/* Removes a status from the first line of the headers, and drops a header block that has nothing else.
+ * Returns false on allocation failure. */
 static bool drop_status(struct incoming *d)
 {
     static const char bare[] = "NATS/1.0\r\n";
@@ -75,7 +76,7 @@ bool incoming_begin(struct incoming *d)
     headers_read(&d->headers, d->hdr);
     if (header_found(&d->headers, HEADER_REQUEST_INFO) && !incoming_remove_header(d, HEADER_REQUEST_INFO))
         return false;
-    /* Who reads it later does not trace it again. */
+    /* The trace header is disabled in the stored message, so that later deliveries are not traced again. */
     return e->trace == NULL || e->trace_only || !header_found(&d->headers, HEADER_TRACE_DEST) ||
            incoming_set_header(d, HEADER_TRACE_DEST, SLICE_LIT("trace disabled"));
 }

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 struct inflight_id {
-    struct table_item item; /* first */
+    struct table_item item; /* Must be the first member. */
     uint8_t id[];
 };
 
@@ -43,7 +43,7 @@ static struct inflight_subject *get_subject(struct inflight *f, slice subject)
 
 static void free_subject(struct inflight_subject *s)
 {
-    free((void *)(uintptr_t)s->hdr.ptr); /* its data lie behind */
+    free((void *)(uintptr_t)s->hdr.ptr); /* The same allocation holds `data`. */
     free(s);
 }
 

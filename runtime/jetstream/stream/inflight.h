@@ -12,8 +12,9 @@
 
 #include <midge/slice.h>
 
-/* The most that some in-flight messages add to the stream. It is less than their sum when they replace each
- * other under max_msgs_per_subject. It holds whichever of them are dropped or refused later. */
+/* An upper bound of what in-flight messages add to the stream. It is less than their sum when they replace
+ * each other under max_msgs_per_subject. The bound holds even if some of them are dropped or refused
+ * later. */
 struct inflight_growth {
     uint64_t msgs;
     uint64_t bytes;
@@ -33,7 +34,7 @@ struct inflight {
 
 /* The in-flight messages of one subject. */
 struct inflight_subject {
-    struct table_item item; /* first */
+    struct table_item item; /* Must be the first member. */
     uint64_t msgs;
     uint64_t bytes;
     uint64_t largest; /* bytes of the largest message since the entry was created */

@@ -16,7 +16,7 @@ struct listing {
     struct stream *stream;
     stream_listed_fn done;
     void *ctx;
-    size_t budget; /* what is left of the step's */
+    size_t budget; /* The remaining budget of the current step. */
     struct list subjects, deleted;
     struct subject_walk walk;
     uint64_t next_deleted, last; /* the sequences that remain to be looked at */

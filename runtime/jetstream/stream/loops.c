@@ -6,8 +6,8 @@
 
 #include <midge/headers.h>
 
-/* A single return need not be a loop: streams of other accounts can have the same name, and a path can pass
- * one stream on several subjects. */
+/* How often a message may return to a stream before that counts as a loop. A single return need not be one:
+ * streams of other accounts can have the same name, and a path can pass one stream on several subjects. */
 #define ROUNDS_MAX 8
 #define WARN_APART INT64_C(60000000000)
 

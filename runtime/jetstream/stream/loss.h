@@ -13,7 +13,7 @@ enum { STREAM_LOSS_COMMAND_MAX = 360 };
 
 /* Returns true if the store has a loss, and the metadata covers it. */
 bool stream_accepts_loss(struct stream *);
-/* Has the store forget such a loss, unless a repair is running, and logs that. */
+/* Makes the store forget a loss that the metadata covers, unless a repair is running, and logs that. */
 void stream_forget_accepted_loss(struct stream *);
 /* Writes the command that accepts the present loss, and returns `text`. */
 const char *stream_loss_command(struct stream *, char text[STREAM_LOSS_COMMAND_MAX]);

@@ -10,7 +10,8 @@
 struct stream;
 
 enum miss {
-    MISS_REFUSED_COPY,     /* It has refused what another stream republished or a push consumer delivered. */
+    /* The stream has refused a message that another stream republished or a push consumer delivered. */
+    MISS_REFUSED_COPY,
     MISS_SKIPPED_BY_START, /* A source's opt_start_seq has applied again to a new origin. */
     MISS_KINDS
 };

@@ -2,7 +2,7 @@
 
 #include "base/memory_budget.h"
 
-#define PUBRELS_MAX (UINT64_C(1) << 20) /* bytes; about 10,000 open releases */
+#define PUBRELS_MAX (UINT64_C(1) << 20) /* Bytes, which is enough for about 10,000 pending PUBRELs. */
 
 static uint64_t bytes_with_proposals(const struct stream *s)
 {
@@ -11,7 +11,8 @@ static uint64_t bytes_with_proposals(const struct stream *s)
     return st.bytes + s->inflight.growth.bytes;
 }
 
-/* A message that is not cached counts as smaller. The client's next attempt finds it loaded. */
+/* Returns true if the stored message `seq` has at least `size` bytes. Returns false while the message is not
+ * cached; the client's next attempt finds it loaded. */
 static bool is_at_least(struct stream *s, uint64_t seq, uint64_t size)
 {
     struct store_msg m;
@@ -35,7 +36,7 @@ static bool admits_replacement(const struct incoming *d, uint64_t size)
 bool mqtt_drain_admits(const struct incoming *d)
 {
     const struct stream_config *c = &d->s->config;
-    if (d->entry == NULL) /* the commit of an atomic batch */
+    if (d->entry == NULL) /* The quota check at the commit of an atomic batch has no entry. */
         return false;
     if (c->storage == STORE_MEMORY && memory_budget_pressure(d->s->options.memory) >= MEMORY_EXHAUSTED)
         return false;

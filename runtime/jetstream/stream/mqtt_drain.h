@@ -12,12 +12,13 @@
 
 #include "jetstream/stream/stream_private.h"
 
-/* Returns whether the message is stored although a storage limit has refused it. */
+/* Returns true if the message may be stored although a storage limit has refused it. */
 bool mqtt_drain_admits(const struct incoming *);
-/* Returns whether it may take a part of the space that a full disk keeps for acks and deletions. New session
- * records may too, while their stream is within STREAM_OVERDRAFT. */
+/* Returns whether the message may take a part of the space that a full disk keeps for acks and deletions. New
+ * session records may too, while their stream is within STREAM_OVERDRAFT. */
 bool mqtt_drain_may_use_headroom(const struct incoming *);
-/* Ends the count of the growth if the server has room. Call it after the account has had room. */
+/* Resets the measure of the stream's growth if the server has room again. Call it after a reservation in the
+ * account's quota has succeeded. */
 void mqtt_drain_note_room(struct stream *);
 
 #endif

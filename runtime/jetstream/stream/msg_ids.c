@@ -8,9 +8,9 @@
 
 struct msg_id {
     uint64_t hash;
-    uint32_t more;  /* of the hash */
-    uint32_t chain; /* the next one in the same slot, from 1; 0: none */
-    uint64_t seq;   /* 0: it was replaced, removed or moved */
+    uint32_t more;  /* 32 further bits of the hash. */
+    uint32_t chain; /* The index plus 1 of the next entry in the same slot, or 0. */
+    uint64_t seq;   /* The message's sequence, or 0 if the entry was replaced, removed or moved. */
     int64_t ts;
 };
 
@@ -18,8 +18,8 @@ struct msg_id {
 #define RING_MAX    ((size_t)1 << 31)
 #define MOVE_AHEAD  16 /* entries between the prefetch of a slot and its use */
 #define VERSION     2
-#define ENTRY_USUAL 18 /* bytes in a file, if ids come less than ten seconds apart */
-#define HEAD        41 /* version, count, through, seeds, sample */
+#define ENTRY_USUAL 18 /* Bytes of an entry in the file, if IDs arrive less than ten seconds apart. */
+#define HEAD        41 /* Bytes of the file header: version, count, through, two seeds and a sample hash. */
 
 /* ---- one ring ---- */
 
@@ -104,7 +104,7 @@ static size_t used(const struct msg_ids *t)
     return t->old.used + t->ring.used;
 }
 
-/* Counts from the oldest entry. */
+/* Returns entry `nth` of both rings, counted from the oldest. */
 static struct msg_id *nth_entry(const struct msg_ids *t, size_t nth)
 {
     return nth < t->old.used ? entry_at(&t->old, nth) : entry_at(&t->ring, nth - t->old.used);
@@ -196,7 +196,7 @@ static bool put(struct msg_ids *t, struct msg_id m)
 }
 /* NOLINTEND(clang-analyzer-unix.Malloc) */
 
-/* ---- what a stream asks ---- */
+/* ---- the interface ---- */
 
 struct msg_id_key msg_ids_key(const struct msg_ids *t, slice id)
 {
@@ -248,7 +248,7 @@ void msg_ids_expire(struct msg_ids *t, int64_t now, int64_t window, size_t max, 
         r->used--;
     }
     if (t->old.cap == 0 && t->ring.cap >= 4 * RING_MIN && t->ring.used < t->ring.cap / 8)
-        (void)start_resize(t, t->ring.cap / 4); /* else it stays large */
+        (void)start_resize(t, t->ring.cap / 4); /* On allocation failure the ring keeps its size. */
     move_some(t, max);
     if (used(t) == 0 || __builtin_add_overflow(nth_entry(t, 0)->ts, window, due))
         *due = INT64_MIN; /* no id will expire */
@@ -286,11 +286,12 @@ void msg_ids_free(struct msg_ids *t)
     t->count = 0;
 }
 
-/* ---- a file of them ---- */
+/* ---- the file ids.db ---- */
 
 static const slice file_name = {(const uint8_t *)"ids.db", 6};
 
-/* Of the hash, which another version of the server, or another machine, may have changed. */
+/* Returns the hash of a fixed text. It reveals a file that another version or machine wrote with a different
+ * hash function. */
 static uint64_t sample(const struct msg_ids *t)
 {
     return hash_bytes(file_name, t->seed);
@@ -302,7 +303,8 @@ void msg_ids_write(const struct msg_ids *t, uint64_t through, struct byte_buf *o
     uint8_t sum[STORE_SUM_SIZE];
     struct msg_id previous = {0};
     size_t start = out->len, count = 0;
-    (void)buf_room(out, HEAD + t->count * ENTRY_USUAL + STORE_SUM_SIZE); /* growing would copy it all */
+    /* Reserves the space at once, because growing the buffer would copy it. */
+    (void)buf_room(out, HEAD + t->count * ENTRY_USUAL + STORE_SUM_SIZE);
     buf_u8(out, VERSION);
     buf_u64(out, 0);
     buf_u64(out, through);

@@ -1,5 +1,5 @@
-/* An item's mark is the last sequence that was proposed. A refusal also has the subject as its data, and the
- * expected sequence as its count. */
+/* Implements owed.h with a reply queue. An item's `mark` is the last sequence that had been proposed when it
+ * was queued. A postponed refusal also has the subject in `data` and the expected sequence in `count`. */
 #include "jetstream/stream/owed.h"
 
 #include "jetstream/stream/stream_private.h"
@@ -43,7 +43,8 @@ bool owed_postpone_refusal(const struct incoming *d, slice reply)
            d->s->owed.len - d->s->owed.head < OWED_MAX && reply_queue_put(&d->s->owed, &it);
 }
 
-/* Error 10164 remains where the expected sequence is not known to be wrong. */
+/* Refuses the loser of a compare-and-set: with error 10071 if its expected sequence is now known to be wrong,
+ * and otherwise with 10164. */
 static void refuse_loser(struct stream *s, const struct reply_item *it, bool committed)
 {
     struct js_failure why = {0};

@@ -5,7 +5,7 @@
 #include "base/turn_work.h"
 
 #define EXPIRE_STEP  1000 /* messages in one call */
-#define REMOVAL_COST 3    /* of a message that new limits remove, in the units of a budget */
+#define REMOVAL_COST 3    /* The cost of removing one message for new limits, in the units of a budget. */
 /* For calls to the store that must not expire anything. */
 #define BEFORE_ALL_MESSAGES 0
 
@@ -73,7 +73,8 @@ void policy_start(struct stream *s)
 
 static enum store_rc give_to_store(struct stream *s, const struct store_limits *limits, size_t budget)
 {
-    TURN_EXEMPT(); /* Without a policy entry, the log has no place at which it could wait for steps. */
+    /* Without a policy entry, the Raft log has no position at which it could wait for further steps. */
+    TURN_EXEMPT();
     enum store_rc rc = store_update_piece(s->store, limits, SLICE_EMPTY, BEFORE_ALL_MESSAGES, budget,
                                           &(struct store_cursor){0});
     rc = rc == STORE_MORE ? STORE_OK : rc;
@@ -83,7 +84,7 @@ static enum store_rc give_to_store(struct stream *s, const struct store_limits *
     return rc;
 }
 
-/* Makes the stream look for what the policy lets go of by age or interest. */
+/* Schedules an expiry pass, and starts the sweep for interest retention if one was postponed. */
 static void review_messages(struct stream *s)
 {
     struct policy_state *p = &s->policy;
@@ -100,8 +101,8 @@ const struct stream_policy *stream_ordered_policy(const struct stream *s)
     return s->policy.ordered ? &s->policy.current : NULL;
 }
 
-/* With subject delete markers the leader's store names what has expired, and the leader proposes a marker or
- * a removal for each. */
+/* Returns true if the leader proposes a marker or a removal for each expired message. That is the case with
+ * subject delete markers. */
 static bool leader_names_each(const struct stream *s)
 {
     return s->policy.current.limits.marker_ttl_ns > 0;
@@ -117,7 +118,8 @@ enum store_rc stream_set_policy(struct stream *s, const struct stream_policy *fr
     if (p->suspended || (same && same_mode))
         return STORE_OK;
     review_messages(s);
-    /* The entry's steps of stream_expire_at remove the rest, before the log goes on. */
+    /* The same entry's calls of stream_expire_at remove the remaining messages before the next entry is
+     * applied. */
     bool in_steps = from_log != NULL && s->tier == NULL && !leader_names_each(s);
     return same ? STORE_OK
                 : give_to_store(s, &next.limits,
@@ -133,7 +135,8 @@ enum store_rc stream_suspend_policy(struct stream *s)
     return give_to_store(s, &none, STORE_AT_ONCE);
 }
 
-/* A crash may have come between an append and the removals that it causes: the store repeats them. */
+/* A crash may have come between an append and the removals that it causes, so `restored` makes the store
+ * repeat them. */
 enum store_rc stream_resume_policy(struct stream *s)
 {
     struct store_limits limits = s->policy.current.limits;
@@ -155,7 +158,7 @@ static bool continue_change(struct stream *s, size_t budget)
         return true;
     struct limit_change ended = *c;
     *c = (struct limit_change){0};
-    stream_wake(s, STREAM_NOW); /* Other changes have waited. */
+    stream_wake(s, STREAM_NOW); /* Other changes to the stream may have waited for this one. */
     if (ended.done != NULL)
         stream_when_durable(s, ended.done, ended.ctx, 0);
     return false;
@@ -179,12 +182,13 @@ void policy_after_change(struct stream *s, stream_done_fn done, void *ctx)
     stream_wake(s, STREAM_NOW);
 }
 
-/* A replica enforces new limits at once, because its log goes on. So does a stream that is starting. */
+/* Starts to enforce new limits, in steps if possible. A replica enforces them in one call, because it keeps
+ * applying its log. So does a stream that is being opened. */
 static enum store_rc begin_change(struct stream *s, const struct store_limits *limits, slice meta,
                                   int64_t now)
 {
     struct limit_change *c = &s->policy.change;
-    TURN_EXEMPT(); /* The first step looks at every subject for a new limit per subject. */
+    TURN_EXEMPT(); /* For a new limit per subject, the first step visits every subject. */
     size_t budget = is_replicated(s) || limits->restored ? STORE_AT_ONCE : LONG_STEP_BUDGET / REMOVAL_COST;
     continue_change(s, STORE_AT_ONCE);
     *c = (struct limit_change){.began = stream_wall(s, now)};
@@ -201,7 +205,7 @@ enum store_rc policy_configure(struct stream *s, const struct stream_config *nex
     /* The Raft logs have the configuration and the limits. A replica that catches up enforces none yet. */
     bool is_logged = next->num_replicas > 1 && (p->ordered || (p->suspended && s->config.num_replicas > 1));
     struct store_limits limits = configured.limits;
-    limits.restored = next == &s->config; /* at the start */
+    limits.restored = next == &s->config; /* True when the stream is being opened. */
     enum store_rc rc = at_once ? stream_finish_removal(s) : STORE_OK;
     if (rc != STORE_OK)
         return rc;
@@ -256,7 +260,7 @@ enum store_rc stream_expire_at(struct stream *s, int64_t time, struct store_age_
     return rc == STORE_OK && s->expire_at != STORE_TIME_NONE && s->expire_at <= time ? STORE_MORE : rc;
 }
 
-/* A replica that is behind applies in a moment what the leader stored over a long time. Without this,
+/* A lagging replica applies in a moment what the leader stored over a long time. Without this,
  * messages that had expired on the leader would count against the limits here and push out others. */
 void policy_expire_before(struct stream *s, int64_t ts)
 {
@@ -276,7 +280,7 @@ void stream_set_informed(struct stream *s, bool informed)
     if (informed && !was && s->leads && s->config.retention == RETENTION_INTEREST)
         stream_check_interest(s);
     if (informed && !was && s->config.retention == RETENTION_WORKQUEUE)
-        stream_wake(s, STREAM_NOW); /* Its retention may have waited. */
+        stream_wake(s, STREAM_NOW); /* The work queue's retention may have waited for this. */
 }
 
 bool policy_skips(const struct incoming *d)

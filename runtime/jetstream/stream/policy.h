@@ -61,14 +61,16 @@ void stream_set_informed(struct stream *, bool informed);
  * keeps all messages until a consumer of that name joins. After "*" or a second name, it keeps them until it
  * is opened again. */
 void stream_note_unopened(struct stream *, slice consumer);
-/* Returns false if each consumer that was noted in that way has joined. */
+/* Returns true while a consumer that was passed to stream_note_unopened has not joined. */
 bool stream_has_unopened(const struct stream *);
-/* Returns the name for which an interest stream keeps all messages, or NULL. The stream owns the text. */
+/* Returns the name of the unopened consumer for which an interest stream keeps all messages, or NULL. The
+ * stream owns the text. */
 const char *stream_awaited_consumer(const struct stream *);
 /* Says whether the stream is changing its servers. Consumers reach a server after their stream and leave it
  * first, so an interest stream keeps all messages until the change has ended. */
 void stream_set_migrating(struct stream *, bool migrating);
-/* Postpones the removals of interest retention until each call with `on` has had its call without. */
+/* Postpones the removals of interest retention. Calls nest: the removals resume when each call with `on` true
+ * has been matched by one with `on` false. */
 void stream_hold_retention(struct stream *, bool on);
 /* Returns true for a work queue with a mirror or source, where a job can wait for several consumers. */
 bool stream_is_copied_queue(const struct stream *);

@@ -50,7 +50,8 @@ bool positions_note(struct incoming *d)
     struct stream *s = d->s;
     struct source_header h;
     uint8_t room[VALUE_MAX];
-    /* A replica can apply a copy before the meta group brings it the source. The attachment is in its log. */
+    /* A replica can apply a sourced message before the meta group has delivered the source's configuration.
+     * The FACT_ATTACHMENT in its log shows that there is a source. */
     if ((s->config.sources.count == 0 && s->source_names.len == 0 && !s->facts.had_attachment) ||
         !source_header_read(header_value(&d->headers, HEADER_STREAM_SOURCE), &h))
         return true;
@@ -62,7 +63,8 @@ bool positions_note(struct incoming *d)
     return codec_out_ok(name) && history_note(d, FACT_POSITION, codec_out_slice(name), encode(&p, room));
 }
 
-/* Takes a position that lacks the origin's times, unless the facts have the same one or a later one. */
+/* Records a position that lacks the origin's times, unless the facts have the same position or a later one.
+ * Returns false on allocation failure. */
 static bool import(struct stream *s, slice name, uint64_t seq, slice identity, uint64_t as_of)
 {
     uint8_t room[VALUE_MAX];
@@ -162,8 +164,8 @@ bool positions_doubt(struct stream *s)
            history_set(s, &(struct fact){.kind = FACT_UNSEARCHED, .value = SLICE_LIT("\1")});
 }
 
-/* A source without a record is new, unless the stream has messages that its facts do not cover. Only those
- * are worth a download from the tier. */
+/* A source without a recorded position is new, unless the stream has messages that its facts do not cover.
+ * Only in that case does the search download from the tier. */
 enum store_rc stream_track_step(struct stream *s)
 {
     uint64_t looked_at;

@@ -18,7 +18,8 @@ static uint64_t size_of(const struct incoming *d)
     return message_size(d->s->config.storage, d->subject, d->hdr, d->data);
 }
 
-/* With several replicas: ask, then give it to the log. It counts as on its way until that gives it back. */
+/* Admits a message to a replicated stream and proposes it. The message is in flight until it is applied or
+ * dropped. Returns false if the caller must try again later. */
 static bool propose(struct incoming *d)
 {
     struct stream *s = d->s;
@@ -44,7 +45,7 @@ static bool propose(struct incoming *d)
     struct stream_entry e = *d->entry;
     e.admitted = true;
     e.trace = NULL;
-    e.message.hdr = d->hdr; /* its subject stays: each replica transforms it */
+    e.message.hdr = d->hdr; /* The subject is proposed unchanged, because each replica transforms it. */
     e.message.data = d->data;
     if (propose_message(d, &e))
         owed_note_proposal(s, reply);
@@ -73,7 +74,8 @@ bool propose_message(const struct incoming *d, const struct stream_entry *e)
     if (!inflight_add(&s->inflight, &m))
         return false;
     if (s->options.log.propose(s->options.log.ctx, &timed)) {
-        out_set(&s->proposed_id, m.id); /* without memory it is empty, and matches no expected id */
+        /* After an allocation failure `proposed_id` is empty, and matches no expected ID. */
+        out_set(&s->proposed_id, m.id);
         return true;
     }
     inflight_remove(&s->inflight, m.subject, m.id, m.bytes, m.rolls_up_all);
@@ -89,7 +91,7 @@ static enum stream_applied take_message(struct incoming *d)
     enum verdict v = d->entry->mirrored ? VERDICT_PASS : batch_check_first(d);
     if (v == VERDICT_PASS && !d->entry->mirrored)
         v = stream_admit(d);
-    /* The message with this ID precedes all later copies in the log, so it commits if any of them does. */
+    /* The original with this ID precedes all later messages in the log, so it commits if any of them does. */
     if (v == VERDICT_REFUSED && d->why->error == JS_ERR_STREAM_DUPLICATE_MESSAGE_CONFLICT)
         v = VERDICT_DUPLICATE;
     if (v != VERDICT_PASS)
@@ -120,8 +122,8 @@ enum stream_applied stream_ingest(struct stream *s, const struct stream_entry *e
         .s = s, .entry = e, .now = now, .ts = stream_wall(s, now), .why = e->why != NULL ? e->why : &why};
     if (!s->leads)
         return STREAM_LATER;
-    if (s->rewound && !is_replicated(s) &&
-        (e->sourced || e->kind == STREAM_SKIP)) { /* The copies before this one may be lost. */
+    /* The failed write may have lost earlier messages from the same origin. */
+    if (s->rewound && !is_replicated(s) && (e->sourced || e->kind == STREAM_SKIP)) {
         (void)refuse_text(&d, JS_ERR_STREAM_STORE_FAILED, store_rc_text(STORE_WRITE_FAILED));
         (void)stream_roll_back(s, now);
         return STREAM_REFUSED;
@@ -176,8 +178,9 @@ void stream_proposal_dropped(struct stream *s, const struct stream_entry *e)
     if (e->kind != STREAM_STORE || !incoming_begin(&d))
         return;
     leave_inflight(&d);
-    s->proposed_id.len =
-        0; /* that of an earlier proposal is not kept: no expected id matches until it lands */
+    /* The ID of the previous proposal is not kept, so no expected ID matches until that proposal is
+     * applied. */
+    s->proposed_id.len = 0;
     fast_lost(&d);
     char text[FAST_REPLY_MAX];
     struct fast_position place;
@@ -211,7 +214,7 @@ void stream_set_leader(struct stream *s, bool leads, int64_t now)
     change_role(s, leads, now);
 }
 
-/* Half of a purge would be in the log, and half not. */
+/* The log cannot change during a purge or a bulk removal, because only a part of it would be in the log. */
 bool stream_set_log(struct stream *s, struct stream_log log, int64_t now)
 {
     if (s->purges != NULL || s->removal != NULL)
@@ -219,7 +222,8 @@ bool stream_set_log(struct stream *s, struct stream_log log, int64_t now)
     if (log.propose == NULL &&
         (stream_set_policy(s, NULL) != STORE_OK || stream_resume_policy(s) != STORE_OK))
         return false;
-    /* After a crash, an outdated assignment can open a stream as a replica that had already run alone. */
+    /* After a crash, an outdated assignment can reopen a stream as a replica although it had already run
+     * unreplicated. */
     if (log.propose == NULL && s->store != NULL && recover_rollups(s) != STORE_OK)
         return false;
     s->options.log = log;
@@ -248,8 +252,9 @@ static bool begin_or_refuse(struct incoming *d)
     return false;
 }
 
-/* A PubAck would make the origin settle a message whose only copy this stream drops. After a refusal it keeps
- * the message, and tries again. Returns true if it has replied. */
+/* Refuses a dead letter that an interest stream would drop for lack of a consumer. A PubAck would make the
+ * origin settle the message, which would then be lost. After a refusal the origin keeps it and retries.
+ * Returns true if a reply was sent. */
 static bool refuse_unread_dead_letter(const struct incoming *unbegun)
 {
     const struct stream_message *m = &unbegun->entry->message;
@@ -267,8 +272,9 @@ static bool refuse_unread_dead_letter(const struct incoming *unbegun)
     return true;
 }
 
-/* A redrive would store such a message under a subject that the account has not exported. The importer's own
- * dead letters name the importer's account. Returns true if it has refused the message. */
+/* Refuses a dead letter that arrives through an import but claims to come from this account. A redrive would
+ * store it under a subject that the account has not exported. The importer's own dead letters name the
+ * importer's account. Returns true if it has refused the message. */
 static bool refuse_imported_dead_letter(const struct incoming *unbegun)
 {
     struct stream *s = unbegun->s;
@@ -287,7 +293,7 @@ static bool route_publish(struct stream *s, const struct stream_publish *p, int6
     if (!s->leads) /* See propose. A staged message would also spoil its batch when this replica leads again.
                     */
         return true;
-    if (s->policy.change.running) /* the append would have to complete that work in one call */
+    if (s->policy.change.running) /* An append would have to finish enforcing the new limits in one call. */
         return false;
     const struct stream_message *m = &p->message;
     if (!disk_takes(s, m))
@@ -305,8 +311,9 @@ static bool route_publish(struct stream *s, const struct stream_publish *p, int6
     why.text[0] = 0;
     headers_read(&d.headers, e.message.hdr);
     bool fast = !p->trace_only && e.message.reply.len > 0 && fast_position_read(&e.message, text, &place);
-    bool batch = header_value(&d.headers, HEADER_BATCH_ID).len > 0 &&
-                 !(p->trace_only && s->config.allow_atomic); /* nothing is to be staged */
+    /* A trace-only message must not be added to a batch. */
+    bool batch =
+        header_value(&d.headers, HEADER_BATCH_ID).len > 0 && !(p->trace_only && s->config.allow_atomic);
     if (e.message.hdr.len > 0 &&
         (refuse_imported_dead_letter(&d) || (!fast && !batch && refuse_unread_dead_letter(&d))))
         return true;

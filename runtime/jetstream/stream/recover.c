@@ -9,7 +9,7 @@
 
 #include <inttypes.h>
 
-#define STEP_SIZE 256 /* messages that one turn looks at, times PIECES */
+#define STEP_SIZE 256 /* Messages in one read from the store. A turn makes up to STEPS reads. */
 #define STEPS     16
 /* No more messages fit into the memory that a stream has for its open batches. */
 #define BATCH_MSGS_MAX (UINT64_C(1) << 23)
@@ -27,8 +27,9 @@ void recover_last_id(struct stream *s, uint64_t last)
     out_set(&s->last_id, there ? msg_header(m.hdr, header_name(HEADER_MSG_ID)) : SLICE_EMPTY);
 }
 
-/* Where the messages begin whose ids still count and are not known yet. What a file tells of messages that
- * were lost since must not make a repetition of theirs a duplicate. */
+/* Sets `recover_from` to the first message whose ID is in the duplicate window and not known yet. Drops the
+ * loaded IDs of messages that the store has lost, so that a retry of such a message is not taken for a
+ * duplicate. */
 static void find_window(struct stream *s, int64_t now)
 {
     struct store_state st;
@@ -55,7 +56,8 @@ static uint64_t number_in_open_batch(const struct headers *h)
 }
 
 /* Returns true if a schedule may have made this message. The Go server and midge up to 0.3.0 copy the
- * schedule's batch headers, and append these two. A client cancels a schedule with the same two. */
+ * schedule's batch headers, and append Nats-Scheduler and Nats-Schedule-Next. A client cancels a schedule
+ * with the same two headers. */
 static bool looks_fired(const struct headers *h)
 {
     slice schedule = header_value(h, HEADER_SCHEDULER), next = header_value(h, HEADER_SCHEDULE_NEXT);
@@ -63,8 +65,8 @@ static bool looks_fired(const struct headers *h)
            schedule.ptr < next.ptr;
 }
 
-/* Sets *pending if such a message has yet to remove its schedule, as in a batch that is not complete. The
- * batch would begin after sequence `before`. Invalidates the headers. */
+/* Sets `*pending` if a fired message has yet to remove its schedule, as it would in an incomplete batch that
+ * begins after sequence `before`. Invalidates the headers. */
 static enum store_rc check_pending(struct stream *s, const struct headers *h, uint64_t before, bool *pending)
 {
     uint64_t held = 0;
@@ -77,11 +79,11 @@ static enum store_rc check_pending(struct stream *s, const struct headers *h, ui
     return rc;
 }
 
-/* For messages without notes, as the Go server and midge up to 0.3.0 wrote them.
- * Sets *count to the length of the unfinished batch that ends at sequence `last`, or to 0. The headers of one
- * message prove nothing, because they may be copies. So each message of the range must have its own number in
- * that batch, and either one comes from a client or no schedule of theirs has ended. A gap is a message
- * without interest, or damage. */
+/* Finds an unfinished batch among messages without notes, as the Go server and midge up to 0.3.0 wrote them.
+ * Sets `*count` to the length of the unfinished batch that ends at sequence `last`, or to 0. The headers of
+ * one message prove nothing, because a schedule may have copied them. So each message of the range must have
+ * the right number in that batch. Also, either one message must come from a client, or none may have removed
+ * its schedule yet. A gap is a message without interest, or damage. */
 static enum store_rc find_unfinished_batch(struct stream *s, uint64_t last, uint64_t *count)
 {
     struct store_msg m;
@@ -132,7 +134,8 @@ enum store_rc recover_tail(struct stream *s, int64_t now)
         count = st.last - batch.first + 1;
     else if (st.msgs > 0 && (st.last < batch.last || (!s->ready && st.last > s->history.through)))
         rc = find_unfinished_batch(s, st.last, &count);
-    if (count == 0 && rc == STORE_OK && st.last < batch.last) /* Another server has dealt with the batch. */
+    /* Another server has used this store since, and has resolved the batch. */
+    if (count == 0 && rc == STORE_OK && st.last < batch.last)
         return history_set(s, &(struct fact){.kind = FACT_BATCH}) ? STORE_OK : STORE_NO_MEMORY;
     if (count == 0)
         return rc;
@@ -153,8 +156,9 @@ static const struct fact *next_rollup(const struct stream *s, const struct fact 
     return f;
 }
 
-/* What must precede the limits of a stream that ends at some sequence. The rollups of an atomic batch precede
- * its evictions, whereas that of a single message follows them. */
+/* The recovery work that must be done before the limits are enforced, which depends on where the stream ends.
+ * The rollups of an atomic batch precede its evictions, whereas the rollup of a single message follows
+ * them. */
 enum tail_work { TAIL_NOTHING, TAIL_CUT_BATCH, TAIL_ROLL_UP_BATCH };
 
 static enum tail_work tail_work_at(const struct stream *s, uint64_t last)
@@ -196,7 +200,8 @@ void recover_from_partial_write(struct stream *s, uint64_t last, enum store_rc r
         (void)stream_truncate(s, last, now); /* After a failure stream_roll_back cuts off the batch. */
 }
 
-/* A replica and a mirror get the same messages under those sequences again. */
+/* A replica or a mirror does not skip the lost sequences, because it receives the same messages under them
+ * again. */
 enum store_rc recover_lost_sequences(struct stream *s, int64_t now)
 {
     const struct store_loss loss = store_loss_of(s->store);

@@ -6,7 +6,7 @@ uint64_t reply_mark(const struct stream *s)
 {
     struct store_progress p;
     if (is_replicated(s))
-        return 0; /* what was applied is committed */
+        return 0; /* An applied entry is already committed. */
     store_progress(s->store, &p);
     return p.written == p.durable ? 0 : p.written;
 }
@@ -58,7 +58,7 @@ void reply_republish(struct stream *s, const struct stream_message *m, uint64_t 
     send_or_queue(s, &(struct reply_item){.kind = REPLY_REPUBLISH, .mark = mark, .message = *m});
 }
 
-/* {"error":{...},"stream":"S","seq":0} */
+/* Writes a PubAck with an error: {"error":{...},"stream":"S","seq":0} */
 void reply_write_failure(slice stream, const struct js_failure *f, struct codec_out *out)
 {
     struct codec_json_writer w = codec_json_writer_on(out);
@@ -126,7 +126,7 @@ struct stream_message stream_overload_reply(slice stream, uint8_t text[STREAM_FA
                                    .data = codec_out_slice(&out)};
 }
 
-/* What was to be told of did not happen. */
+/* Reports an error in place of a queued reply whose write has failed. A republished message is dropped. */
 static void emit_undone(struct stream *s, const struct reply_item *it)
 {
     struct js_failure f = {0};
@@ -152,7 +152,7 @@ void reply_send_due(struct stream *s)
     struct reply_item it;
     owed_settle(s, false);
     while (reply_queue_first(&s->waiting, &it) && (it.failed != STORE_OK || is_due(s, it.mark))) {
-        if (it.kind == REPLY_CALLBACK) { /* may call the stream, and so add to the queue */
+        if (it.kind == REPLY_CALLBACK) { /* The callback may call the stream, and so add to the queue. */
             reply_queue_drop_first(&s->waiting);
             if (it.failed == STORE_OK)
                 it.done(it.ctx, NULL, it.count);

@@ -4,14 +4,15 @@
 #include <stdalign.h>
 #include <stdlib.h>
 
-/* An item, then the bytes of its four slices; each begins on a multiple of ALIGN. */
+/* The header of a queued item. The bytes of its four slices follow it. Each header begins at a multiple of
+ * ALIGN. */
 struct stored {
-    struct reply_item item; /* slices hold their lengths alone */
+    struct reply_item item; /* Only the lengths of its slices are valid. */
     size_t size;
 };
 
 #define ALIGN      alignof(max_align_t)
-#define KEEP_BYTES 65536u /* an empty queue that is larger gives its memory back */
+#define KEEP_BYTES 65536u /* An empty queue with a larger capacity frees its memory. */
 
 static uint8_t *put_part(uint8_t *p, slice part)
 {
@@ -20,12 +21,13 @@ static uint8_t *put_part(uint8_t *p, slice part)
     return p + part.len;
 }
 
-/* Room for `size` bytes behind the last item. */
+/* Makes room for `size` bytes after the last item. Returns false on allocation failure. */
 static bool make_room(struct reply_queue *w, size_t size)
 {
     if (w->cap - w->len >= size)
         return true;
-    if (w->head > 0 && w->head >= w->len / 2) { /* what has left is at least as much as what moves */
+    /* Compacts only if that frees at least as many bytes as it moves. */
+    if (w->head > 0 && w->head >= w->len / 2) {
         memmove(w->ptr, w->ptr + w->head, w->len - w->head);
         w->len -= w->head;
         w->head = 0;

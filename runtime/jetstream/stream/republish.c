@@ -1,5 +1,5 @@
-/* Subjects that are changed on the way in, and copies on the way out (docs/spec/jetstream-semantics.md 11).
- */
+/* A stream's subject transform for incoming messages, and the republishing of stored messages
+ * (docs/spec/jetstream-semantics.md 11). */
 #include "jetstream/stream/stream_private.h"
 
 #include "base/time_text.h"
@@ -34,7 +34,8 @@ void mappings_free(struct mappings *m)
     *m = (struct mappings){0};
 }
 
-/* For transforms that draw: all replicas draw alike for the message that comes next. */
+/* Returns the random value for a transform of the next message. In a replicated stream it derives from the
+ * sequence, so all replicas get the same value. */
 static uint64_t chance_of(struct stream *s)
 {
     struct store_state st = {0};
@@ -84,7 +85,7 @@ void header_put_number(struct codec_out *out, const char *name, uint64_t value)
     codec_headers_field_unchecked(out, slice_str(name), sink_digits(digits, value));
 }
 
-/* Every direct get has these four fields, so they share one request for room. */
+/* Every direct get has these four headers, so their space is reserved in one call. */
 void headers_of_copy(struct codec_out *out, slice stream, const struct store_msg *m)
 {
     uint8_t digits[20];

@@ -1,4 +1,4 @@
-/* Recognizes a republished copy, and removes the headers that were addressed to its first stream. */
+/* Recognizes a republished message, and removes the headers that were addressed to its first stream. */
 #include "jetstream/stream/republished.h"
 
 #include "base/log.h"
@@ -49,7 +49,7 @@ static bool was_republished_there_before(slice hdr, size_t appended)
     return false;
 }
 
-/* Whether `text` is `word`, alone or before a space or a colon. */
+/* Returns true if `text` equals `word`, or begins with `word` followed by a space or a colon. */
 static bool leads_with(slice text, slice word)
 {
     return slice_starts(text, word) &&
@@ -73,7 +73,7 @@ static bool returns_to_origin(const struct stream_config *c, const struct stream
 bool republished_strip(const struct stream_config *c, const struct stream_message *m, struct codec_out *out)
 {
     size_t appended = m->reply.len > 0 ? 0 : find_appended(m->hdr);
-    /* A copy in a loop keeps its headers, because its refusal ends the loop. */
+    /* A republished message in a loop keeps its headers, because its refusal ends the loop. */
     if (appended == 0 || was_republished_there_before(m->hdr, appended) || returns_to_origin(c, m))
         return false;
     bool stripped = copy_header_lines(out, COPY_REPUBLISH, slice_first(m->hdr, appended), c);

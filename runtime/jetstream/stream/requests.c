@@ -15,7 +15,7 @@
 #include <midge/subject.h>
 #include <stdlib.h>
 
-/* A purge under way; the oldest is worked on. */
+/* A purge in progress. Purges run one at a time, the oldest first. */
 struct purge {
     struct purge *next;
     struct store_cursor cursor;
@@ -31,8 +31,8 @@ struct purge {
 };
 
 /* Reads from the store what a purge has removed. A purge takes the oldest matches, so every match below the
- * first remaining one is gone. The request cannot tell that: `keep`, a sequence past the end, a failure and
- * messages that arrive meanwhile all make it differ from the result. */
+ * first remaining one is gone. The request does not show the range: `keep`, a sequence past the end, a
+ * failure and messages that arrive meanwhile all make it differ from the result. */
 static struct stream_purged purge_result(struct stream *s, slice filter)
 {
     struct store_state st;
@@ -49,7 +49,8 @@ static struct stream_purged purge_result(struct stream *s, slice filter)
     return (struct stream_purged){.first = 1, .last = st.last, .some = true};
 }
 
-/* The same from the request, where the store would have to walk a large subject index for it. */
+/* Returns what a purge has removed. If purge_result would have to walk a large subject index, the range is
+ * derived from the request instead. */
 static struct stream_purged result_of(struct stream *s, const struct purge *p, enum store_rc rc)
 {
     const slice filter = slice_make(p->filter, p->filter_len);
@@ -96,7 +97,7 @@ bool purge_step(struct stream *s, size_t budget, int64_t now)
     struct purge *p = s->purges;
     if (p == NULL || holds_changes(s))
         return false;
-    stream_report_removals(s, now); /* queued removals would make the list useless */
+    stream_report_removals(s, now); /* Queued removals would make the list of purged messages unusable. */
     if (p->cursor.work == NULL) {
         struct store_state st;
         store_state(s->store, &st);
@@ -107,7 +108,8 @@ bool purge_step(struct stream *s, size_t budget, int64_t now)
                                          budget, &p->cursor);
     s->purging = false;
     if (rc == STORE_MORE || rc == STORE_AGAIN) {
-        p->unlisted |= p->list.count > 0; /* consumers count and deliver between the steps */
+        /* The list is only valid for a single step, because consumers count and deliver between steps. */
+        p->unlisted |= p->list.count > 0;
         return rc == STORE_MORE;
     }
     s->purges = p->next;
@@ -124,7 +126,8 @@ void purges_free(struct stream *s)
     }
 }
 
-/* Does the stream allow it? */
+/* Returns true if the stream allows the request. Sets `why` and returns false if the stream is sealed or
+ * `denied` is set. */
 static bool may(const struct stream *s, bool denied, enum js_error error, const char *text,
                 struct js_failure *why)
 {
@@ -224,7 +227,8 @@ enum store_rc stream_get(struct stream *s, const struct stream_get_request *r, s
 
 /* ---- update ---- */
 
-/* A tier has to be attached, and to save its own state, in the same step as the document. */
+/* Returns true if the new configuration can be saved before the update is applied. A tier rules that out: it
+ * must be attached, and save its own state, in the same step in which the configuration is saved. */
 static bool saves_ahead(const struct stream *s, const struct stream_config *next)
 {
     return s->ready && s->config.storage == STORE_FILE && s->tier == NULL && !stream_wants_tier(next) &&
@@ -249,8 +253,9 @@ bool stream_try_update(struct stream *s, const struct stream_config *next, slice
     return rc != STORE_AGAIN;
 }
 
-/* `midge tier` passes its commands as metadata, and removes them when they are done. A recovery is pinned, so
- * only an update that names the pin ends it. */
+/* Returns true if an update that omits this metadata key deserves a warning. `midge tier` passes its commands
+ * as metadata, and removes them when they are done. The keys of a recovery are pinned, so only an update that
+ * names the pin removes them on purpose. */
 static bool is_lost_setting(const struct codec_json_pair *p, const struct stream_config *next)
 {
     if (slice_eq_str(p->key, TIER_RECOVER_KEY) || slice_eq_str(p->key, TIER_READ_ONLY_KEY))
@@ -327,7 +332,7 @@ void stream_update(struct stream *s, const struct stream_config *next, slice met
     s->expire_at = stream_wall(s, now);
     if (other_retention)
         registry_retention_changed(s);
-    /* Their midge.expire_after may follow max_age. */
+    /* The midge.expire_after of a consumer with dead letters may derive from max_age. */
     for (const struct stream_consumer *m = s->consumer_registry.with_dead_letters; other_age && m != NULL;
          m = m->next_with_dead_letters)
         m->ops->wake(m->consumer);

@@ -11,7 +11,7 @@
 #include <stdio.h>
 
 #define SWEEP_STEP   256               /* messages that one turn looks at */
-#define SETTLE_STEP  4096              /* acknowledged ones that one turn looks at */
+#define SETTLE_STEP  4096              /* Acknowledged messages that one turn checks. */
 #define UNPROVEN_MAX ((size_t)1 << 20) /* bytes */
 
 struct need {
@@ -20,8 +20,11 @@ struct need {
     uint64_t seq;
     bool consumed; /* a consumer has settled the message; otherwise only its position is known */
     bool matched, matched_worker;
-    bool taken;    /* a worker that matches has not skipped the message at its start */
-    bool unproven; /* a sweep could not tell by the positions that the message was acknowledged */
+    /* A matching worker (a consumer that is no mirror or source) cannot have skipped the message at its
+     * start. */
+    bool taken;
+    /* A sweep could not infer from the consumers' positions that the message was acknowledged. */
+    bool unproven;
 };
 
 /* Returns whether the consumer's position shows that a job which matches its filters was acknowledged. The
@@ -29,13 +32,16 @@ struct need {
 static bool position_counts(const struct stream_consumer *m, uint64_t seq)
 {
     const struct consumer_state *s = m->ops->state != NULL ? m->ops->state(m->consumer) : NULL;
-    if (s != NULL && s->delivered.stream < s->lasts_through) /* It releases what it has passed at the end. */
+    /* A consumer that is still delivering its last-per-subject list releases the skipped messages when that
+     * ends. */
+    if (s != NULL && s->delivered.stream < s->lasts_through)
         return false;
     return s == NULL || (seq > s->skipped_through && (s->filters == 0 || s->filters == m->filter_digest));
 }
 
-/* Under limits retention, a mirror or source gets direct consumers named NAME-RANDOM. After a change of
- * retention they keep its messages until it has attached again, as the durable NAME. */
+/* Returns true for a direct consumer that a durable one has replaced. Under limits retention, a mirror or
+ * source gets direct consumers named NAME-RANDOM. After a change of retention they retain its messages until
+ * it has attached again as the durable consumer NAME. */
 static bool is_superseded(const struct stream *s, const struct consumer_config *c)
 {
     const uint8_t *dash = c->direct && c->sourcing ? memchr(slice_ptr(c->name), '-', c->name.len) : NULL;
@@ -43,7 +49,8 @@ static bool is_superseded(const struct stream *s, const struct consumer_config *
            stream_consumer_find(s, slice_first(c->name, (size_t)(dash - c->name.ptr))) != NULL;
 }
 
-/* A mirror or source has no say about a job before its start, so a sweep goes by the other consumers. */
+/* Returns true for the consumer of a mirror or source that started after `seq`. A sweep ignores it for that
+ * message, and goes by the other consumers. */
 static bool began_after(const struct stream_consumer *m, uint64_t seq)
 {
     const struct consumer_state *s =
@@ -52,8 +59,8 @@ static bool began_after(const struct stream_consumer *m, uint64_t seq)
            seq <= s->skipped_through && s->filters == m->filter_digest && !m->ops->needs(m->consumer, seq);
 }
 
-/* Returns whether a worker cannot have skipped the message at its start. Without a mirror or source, an ack
- * shows that a worker has had it. */
+/* Returns true if a worker cannot have skipped the message at its start. Without a mirror or source, an ack
+ * shows that the message was delivered to a worker. */
 static bool takes(const struct stream_consumer *m, const struct need *n)
 {
     return m->config->deliver_policy == DELIVER_ALL ||
@@ -92,7 +99,8 @@ static bool awaits_dead_letter(const struct consumer_registry *m, uint64_t seq)
     return false;
 }
 
-/* A work queue keeps what has had no consumer; with interest retention that is just what goes. */
+/* Returns true if retention must keep the message. A work queue keeps a message that no consumer matches,
+ * whereas an interest stream removes it. */
 static bool is_needed(struct stream *s, uint64_t seq, slice subject, bool consumed)
 {
     struct stream_holder *holder = s->consumer_registry.holder;
@@ -122,8 +130,8 @@ static void note_release(struct consumer_registry *m, uint64_t seq, enum store_r
     m->owes_sweep |= store_rc_is_io(rc);
 }
 
-/* The removal precedes every later publish in the log, so those may count on its room (admit.c). The message
- * is read only if the stream is near a limit that depends on its size. */
+/* Records a proposed removal. It precedes every later publish in the log, so those publishes may count on the
+ * freed room (admit.c). The message is read only if the stream is near a limit that depends on its size. */
 static void note_leaving(struct stream *s, uint64_t seq)
 {
     struct consumer_registry *r = &s->consumer_registry;
@@ -155,8 +163,9 @@ uint64_t retention_leaving_on(const struct stream *s, slice subject)
     return count;
 }
 
-/* The leader of a replicated stream proposes the removal. A Go leader does not when a message loses its last
- * consumer, so its followers remove the message themselves. */
+/* Removes a message that no consumer needs. The leader of a replicated stream proposes the removal. A Go
+ * leader proposes none when a message loses its last consumer, so its followers remove the message
+ * themselves. */
 static enum store_rc let_go(struct stream *s, uint64_t seq)
 {
     const struct stream_entry e = {.kind = STREAM_REMOVE, .seq = seq};
@@ -206,7 +215,8 @@ static enum store_rc remove_settled(struct stream *s, uint64_t seq)
 {
     struct store_msg m = {0};
     enum store_rc rc = store_subject_at(s->store, seq, &m.subject);
-    if (rc == STORE_OK && schedule_may_be_needed(s, m.subject, seq)) /* Its headers decide. */
+    /* The headers show whether the message is a schedule. */
+    if (rc == STORE_OK && schedule_may_be_needed(s, m.subject, seq))
         rc = store_load(s->store, seq, &m);
     if (rc == STORE_OK)
         return schedule_is_needed(s, m.hdr) || is_needed(s, seq, m.subject, true) ? STORE_OK : let_go(s, seq);
@@ -227,8 +237,9 @@ static bool is_provable(const struct stream *s, uint64_t seq)
     return provable;
 }
 
-/* A follower notes a finished job that no sweep could find (position_counts), because its leader may fail
- * before it has proposed the removal. It judges at once, since the consumers may change. */
+/* On a follower of a work queue, records an acknowledged message that no sweep could find (position_counts),
+ * because the leader may fail before it has proposed the removal. The check runs at once, because the
+ * consumers may change. */
 static void follow_ack(struct stream *s, uint64_t seq)
 {
     struct consumer_registry *m = &s->consumer_registry;
@@ -236,7 +247,7 @@ static void follow_ack(struct stream *s, uint64_t seq)
     struct store_state st;
     store_state(s->store, &st);
     /* After a crash, the consumer's log can be replayed before the stream's. Without the subject, only the
-     * ack of a sole consumer shows that no other needs the job. */
+     * ack of a sole consumer shows that no other consumer needs the message. */
     bool is_finished =
         seq > st.last
             ? m->count == 1 && m->unopened[0] == '\0' && !stream_may_lack_consumers(s)
@@ -257,14 +268,16 @@ void stream_settled(struct stream *s, uint64_t seq)
         retention_sweep(s, 1);
     else
         buf_u64(&s->consumer_registry.settled, seq);
-    if (s->consumer_registry.settled.failed) { /* then all are looked at, some time */
+    /* After an allocation failure, a sweep checks all messages instead. */
+    if (s->consumer_registry.settled.failed) {
         buf_free(&s->consumer_registry.settled);
         retention_sweep(s, 1);
     }
     stream_wake(s, STREAM_NOW);
 }
 
-/* With several replicas an ack may come before its message, which is looked at when it is there. */
+/* Returns true if an ack has arrived before this replica has stored its message. The sequence is recorded,
+ * and a sweep checks it once it is stored. */
 static bool is_early(struct stream *s, uint64_t seq)
 {
     struct consumer_registry *m = &s->consumer_registry;
@@ -277,7 +290,8 @@ static bool is_early(struct stream *s, uint64_t seq)
     return true;
 }
 
-/* A mirror or source starts at its last message to verify its copy, and so repeats an ack. */
+/* Returns true if the ack may be a repeated one. A mirror or source starts at the last message that it has
+ * copied, to verify it, and acknowledges it again. */
 static bool may_read_again(const struct consumer_config *c, uint64_t seq)
 {
     char text[24];
@@ -287,7 +301,8 @@ static bool may_read_again(const struct consumer_config *c, uint64_t seq)
     return !slice_eq_str(js_metadata_get(&c->metadata, UNREAD_FROM_KEY), text);
 }
 
-/* A repeated ack finishes no job, so the positions of the consumers decide. */
+/* A repeated ack does not show that the message is consumed, so a sweep decides by the consumers'
+ * positions. */
 void stream_settled_by(struct stream *s, const struct consumer_config *c, uint64_t seq)
 {
     if (s->config.retention != RETENTION_WORKQUEUE || seq == 0 || !may_read_again(c, seq))
@@ -308,7 +323,7 @@ static void look_at_early(struct stream *s)
 }
 
 /* Removes the messages that consumers have settled, in that order. Returns true if more can be done at once.
- * One whose block must be read first stays in the list, because a sweep may not know that it was
+ * A message whose block must be read first stays in the list, because a sweep may not know that it was
  * acknowledged (position_counts). */
 static bool settle(struct stream *s)
 {
@@ -348,7 +363,7 @@ void retention_sweep(struct stream *s, uint64_t from)
     stream_wake(s, STREAM_NOW);
 }
 
-/* The next messages of a sweep. true: there is more. */
+/* Checks the next messages of a sweep. Returns true if more can be checked at once. */
 static bool sweep(struct stream *s)
 {
     struct consumer_registry *m = &s->consumer_registry;
@@ -364,12 +379,13 @@ static bool sweep(struct stream *s)
             go[gone++] = msg[i].seq;
     }
     for (size_t i = 0; i < gone; i++)
-        (void)let_go(s, go[i]); /* what can not go now is found by the next sweep */
+        (void)let_go(s, go[i]); /* The next sweep finds a message that cannot be removed now. */
     if (store_rc_is_io(rc))
         note_release(m, m->sweep_from, rc);
     bool over = (rc != STORE_OK && rc != STORE_AGAIN) || next > m->sweep_to;
     m->sweep_from = over ? 0 : next;
-    return !over && rc != STORE_AGAIN; /* it goes on when that has been fetched */
+    /* After STORE_AGAIN, the sweep continues when the block has been read. */
+    return !over && rc != STORE_AGAIN;
 }
 
 void stream_check_interest(struct stream *s)
@@ -404,7 +420,7 @@ bool stream_is_copied_queue(const struct stream *s)
 }
 
 /* Until its server has caught up with the meta group, a work queue may know a mirror or source and not yet a
- * worker. The copy's ack would then remove that worker's job. */
+ * worker. An ack of the mirror or source would then remove a message that the worker needs. */
 static bool may_lack_workers(const struct stream *s)
 {
     return stream_is_copied_queue(s) && s->policy.uninformed;

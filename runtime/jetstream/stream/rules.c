@@ -97,7 +97,7 @@ enum verdict rule_expected_stream(struct incoming *d)
                                                               : refuse(d, JS_ERR_STREAM_NOT_MATCH);
 }
 
-/* An invalid one is refused later, by rule_ttl. */
+/* Refuses a TTL that the stream does not allow. rule_ttl refuses an invalid TTL later. */
 enum verdict rule_ttl_allowed(struct incoming *d)
 {
     int64_t ttl = msg_ttl_parse(header_value(&d->headers, HEADER_TTL));
@@ -157,7 +157,7 @@ int64_t ids_expired_at(const struct stream *s, int64_t last, int64_t now)
 }
 
 /* Returns whether this is the id of a QoS 2 release, "q2-[DOMAIN.]SEQUENCE-HASH" (mqtt/publish.c). The Go
- * server and release 0.3.0 omit the hash, so that theirs can name another message later. */
+ * server and release 0.3.0 omit the hash, so their IDs can name another message later. */
 static bool is_release_id(slice id)
 {
     const slice prefix = SLICE_LIT("q2-");
@@ -171,7 +171,7 @@ static bool is_release_id(slice id)
 
 void stream_prefetch_id(const struct stream *s, slice hdr)
 {
-    enum { CACHED_IDS = 32768 }; /* The processor's cache holds the slots of so many. */
+    enum { CACHED_IDS = 32768 }; /* Up to this many IDs, the table's slots fit into the processor's cache. */
     slice id;
     if (s->ids.count > CACHED_IDS && codec_headers_get(hdr, SLICE_LIT("Nats-Msg-Id"), &id))
         msg_ids_prefetch(&s->ids, id);
@@ -190,8 +190,9 @@ enum verdict rule_duplicate(struct incoming *d)
     return d->duplicate_of == 0 ? VERDICT_PASS : VERDICT_DUPLICATE;
 }
 
-/* A midge leader checks this before it proposes, against the last message in flight. A Go leader leaves it to
- * each replica; one that has lost the id cannot refuse the message, because the others may have stored it. */
+/* Checks Nats-Expected-Last-Msg-Id. A midge leader does so before it proposes, against the last message in
+ * flight. A Go leader leaves the check to each replica. A replica that has lost the last ID cannot refuse the
+ * message, because the others may have stored it. */
 enum verdict rule_expected_last_id(struct incoming *d)
 {
     const struct stream *s = d->s;
@@ -205,7 +206,7 @@ enum verdict rule_expected_last_id(struct incoming *d)
     return VERDICT_REFUSED;
 }
 
-/* In lower case, as far as it is ASCII, and quoted. */
+/* Refuses an invalid rollup value. The error quotes the value with its ASCII letters in lower case. */
 static enum verdict bad_rollup(struct incoming *d, slice value)
 {
     struct codec_out lower = js_out(), text = js_out();
@@ -232,8 +233,9 @@ enum rollup rollup_requested(const struct incoming *d)
     return is_word(value, "sub") ? ROLLUP_SUBJECT : is_word(value, "all") ? ROLLUP_ALL : ROLLUP_NONE;
 }
 
-/* Every server applies such a rollup to all matching subjects, so it must not get into the log. A copy loses
- * only its header, because it has no publisher who could send it again. */
+/* Handles a subject rollup on a subject with wildcards. Every server would apply it to all matching subjects,
+ * so it must not get into the log. A sourced message only loses the header, because no publisher could send
+ * it again. */
 static enum verdict wildcard_rollup(struct incoming *d)
 {
     if (!d->entry->sourced)
@@ -260,7 +262,8 @@ enum verdict rule_rollup(struct incoming *d)
     return VERDICT_PASS;
 }
 
-/* A leader without room lets another replica lead, whose disk may have some. */
+/* Refuses a message for which the disk has no room. Such a leader also steps down, because another replica's
+ * disk may have room. */
 static enum verdict check_disk_room(struct incoming *d)
 {
     enum { COPIES = 3 /* in the Raft log, the journal and the store */, STEP_DOWN_APART_S = 60 };
@@ -313,7 +316,8 @@ enum verdict rule_ttl(struct incoming *d)
     d->ttl = msg_ttl_parse(header_value(&d->headers, HEADER_TTL));
     if (d->ttl == MSG_TTL_INVALID)
         return refuse(d, JS_ERR_MESSAGE_TTL_INVALID);
-    /* A marker must outlive whatever it is to tell of; where a subject has but one message there is none. */
+    /* The TTL is raised to that of the delete markers, so that no message expires before an older marker.
+     * This is not needed with one message per subject. */
     int64_t least = limits->marker_ttl_ns / NS_PER_SECOND;
     if (d->ttl <= 0 || d->ttl >= least || limits->max_per_subject == 1 || d->entry->copied)
         return VERDICT_PASS;

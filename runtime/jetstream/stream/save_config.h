@@ -1,5 +1,5 @@
-/* save_config.h: the first half of an update, which spares the stream's loop a wait for the disk. Only that
- * loop calls it. */
+/* save_config.h: saves a new configuration before the update is applied, so that the stream's loop does not
+ * wait for the disk. Only that loop calls it. */
 #ifndef JETSTREAM_STREAM_SAVE_CONFIG_H
 #define JETSTREAM_STREAM_SAVE_CONFIG_H
 

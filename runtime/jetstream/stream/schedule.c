@@ -44,14 +44,14 @@ static bool day_fits(const struct cron *c, const struct tm *t)
     return c->any_day || c->any_weekday ? day && weekday : day || weekday;
 }
 
-/* The lowest bit at or above `from`; -1: none. */
+/* Returns the index of the lowest set bit at or above `from`, or -1. */
 static int next_bit(uint64_t bits, int from)
 {
     bits = from > 63 ? 0 : bits >> from;
     return bits == 0 ? -1 : from + __builtin_ctzll(bits);
 }
 
-/* The first allowed second of a day that is not before `from`; -1: none. */
+/* Returns the first second of a day, not before `from`, that the cron pattern allows, or -1. */
 static int64_t second_of_day(const struct cron *c, int64_t from)
 {
     int h0 = (int)(from / 3600), m0 = (int)(from / 60 % 60), s0 = (int)(from % 60);
@@ -75,7 +75,8 @@ static int64_t floor_day(int64_t s)
     return (s >= 0 ? s : s - DAY + 1) / DAY * DAY;
 }
 
-/* The first second in (from, to] whose offset differs from that of `from`. That of `to` does. */
+/* Returns the first second in (from, to] whose UTC offset differs from that of `from`. The offset of `to`
+ * must differ. */
 static int64_t next_transition(const struct schedule_zone *z, int64_t from, int64_t to)
 {
     int32_t offset = ahead(z, from);

@@ -10,13 +10,14 @@
 #include <midge/subject.h>
 #include <strings.h>
 
-#define NS_PER_S   (1000 * NS_PER_MS)
-#define APART      (250 * NS_PER_MS) /* between two looks at what is due, once all of it has fired */
-#define TRY_AGAIN  NS_PER_S          /* after a failure of the store or the log */
-#define REFUSED    (5 * NS_PER_S)    /* until a schedule whose message was refused fires again */
-#define UNREADABLE (60 * NS_PER_S)   /* until an unreadable schedule is read again */
+#define NS_PER_S (1000 * NS_PER_MS)
+/* The pause before the next check, after all due schedules have fired. */
+#define APART      (250 * NS_PER_MS)
+#define TRY_AGAIN  NS_PER_S        /* The delay before a retry after a failure of the store or the log. */
+#define REFUSED    (5 * NS_PER_S)  /* The delay before a schedule whose message was refused fires again. */
+#define UNREADABLE (60 * NS_PER_S) /* The delay before an unreadable schedule is read again. */
 #define WARN_APART (60 * NS_PER_S)
-#define FIRE_COST  40   /* of one schedule, in the units of a budget */
+#define FIRE_COST  40   /* The cost of firing one schedule, in the units of a budget. */
 #define SCAN_STEP  4096 /* messages that one turn reads */
 /* A leader pauses while so many messages are proposed and not yet applied. */
 #define PROPOSED_MAX   8192
@@ -24,7 +25,7 @@
 
 /* ---- reading ---- */
 
-/* The zone that the headers name; false: there is no such place. */
+/* Looks up the time zone that the headers name. Returns false if it is unknown. */
 static bool find_zone(const struct stream *s, const struct headers *h, struct schedule_zone *z)
 {
     slice name = header_value(h, HEADER_SCHEDULE_ZONE);
@@ -34,7 +35,8 @@ static bool find_zone(const struct stream *s, const struct headers *h, struct sc
     return name.len > 0 && s->options.find_zone != NULL && s->options.find_zone(s->options.zone_ctx, name, z);
 }
 
-/* When a message with these headers is due first; JS_OK and STORE_TIME_NONE: it is no schedule. */
+/* Sets `*due` to the first firing of a message with these headers. For a message that is no schedule, returns
+ * JS_OK with STORE_TIME_NONE. */
 static enum js_error read_schedule(const struct stream *s, const struct headers *h, int64_t ts, int64_t wall,
                                    int64_t *due)
 {
@@ -84,7 +86,7 @@ static enum js_error check_schedule(const struct incoming *d)
     return source.len > 0 && !of_stream(d->s, source) ? JS_ERR_MESSAGE_SCHEDULES_SOURCE_INVALID : JS_OK;
 }
 
-/* Would max_age remove the schedule before it fires for the first time? */
+/* Returns true if max_age would remove the schedule before `due`. */
 static bool expires_unfired(const struct incoming *d, int64_t due)
 {
     const struct stream_config *c = &d->s->config;
@@ -119,12 +121,12 @@ enum verdict rule_schedule(struct incoming *d)
                    (int)d->subject.len, (const char *)d->subject.ptr, (int)d->s->config.name.len,
                    (const char *)d->s->config.name.ptr);
     }
-    /* One message a schedule: the next one on its subject replaces it. */
+    /* A subject holds one schedule, so a new one rolls up its predecessor. */
     return rollup.len > 0 || incoming_set_header(d, HEADER_ROLLUP, SLICE_LIT("sub")) ? VERDICT_PASS
                                                                                      : refuse_no_memory(d);
 }
 
-/* Does this subject hold something else than a schedule? */
+/* Returns true if the subject holds a message that is not a schedule. */
 static bool is_no_schedule(const struct incoming *d, slice subject)
 {
     uint64_t seq;
@@ -138,7 +140,7 @@ static bool is_no_schedule(const struct incoming *d, slice subject)
     struct store_msg last;
     slice pattern;
     if (d->s->schedules_scan &&
-        store_load_last(d->s->store, subject, &last) == STORE_OK) /* The table lags. */
+        store_load_last(d->s->store, subject, &last) == STORE_OK) /* The table is incomplete during a scan. */
         return !codec_headers_get(last.hdr, header_name(HEADER_SCHEDULE), &pattern) || pattern.len == 0;
     return store_subject_state(d->s->store, subject, &st) == STORE_OK && st.msgs > 0 &&
            (d->s->schedules == NULL || !schedule_table_find(d->s->schedules, subject, &seq, &next));
@@ -176,8 +178,8 @@ static void warn_kept(struct stream *s, slice subject, const char *what, const c
 }
 
 /* Reports a stored schedule that cannot be read, such as one whose zone this machine lacks, and returns when
- * to read it again. That time is not a whole second, which tells it from a time at which a cron pattern
- * fires. */
+ * to read it again. That time is not a whole second, which distinguishes it from a time at which a cron
+ * pattern fires. */
 static int64_t keep_unreadable(struct stream *s, const struct store_msg *m, enum js_error why, int64_t now)
 {
     warn_kept(s, m->subject, "cannot be read", js_error_text(why), now);
@@ -197,7 +199,7 @@ static void read_message(void *ctx, const struct store_msg *m, struct schedule_m
     *out = (struct schedule_message){.seq = m->seq, .subject = m->subject, .move_to = STORE_TIME_NONE};
     if (dead_copy_addressee(m->hdr).len > 0) /* A redriven message does not cancel its subject's schedule. */
         out->subject = SLICE_EMPTY;
-    /* Without a record of its firings, a schedule passes over the occurrences in the past. */
+    /* Without a record of its firings, a schedule skips the occurrences in the past. */
     const struct fact *f = facts_get(&r->s->facts, FACT_SCHEDULE, m->subject);
     int64_t from = f != NULL && f->as_of >= m->seq ? m->ts : stream_wall(r->s, r->now);
     enum js_error error = read_schedule(r->s, &h, m->ts, from, &out->next);
@@ -234,7 +236,8 @@ bool schedule_may_be_needed(const struct stream *s, slice subject, uint64_t seq)
            (schedule_table_find(s->schedules, subject, &held, &next) && held == seq);
 }
 
-/* Never later than what is planned already, or those who keep storing schedules would put it off for ever. */
+/* Sets the time of the next check for due schedules. An earlier planned time is kept, because clients that
+ * keep storing schedules would otherwise postpone it for ever. */
 void schedules_plan(struct stream *s, int64_t now)
 {
     int64_t due, planned = s->schedule_at, earliest = stream_wall(s, now) + APART;
@@ -250,7 +253,7 @@ void schedules_stored(struct stream *s, const struct store_msg *m, int64_t now)
 {
     struct schedule_message said;
     struct reading r = {s, now};
-    if (s->schedules == NULL || s->schedules_scan) /* which comes to this message, too */
+    if (s->schedules == NULL || s->schedules_scan) /* The scan will reach this message too. */
         return;
     read_message(&r, m, &said);
     if (schedule_table_stored(s->schedules, &said) != STORE_OK)
@@ -258,17 +261,18 @@ void schedules_stored(struct stream *s, const struct store_msg *m, int64_t now)
     schedules_plan(s, now);
 }
 
-/* Makes a schedule of the table due at `at`, and ends its flight. STORE_TIME_NONE removes it. */
+/* Makes a schedule of the table due at `at`, and clears its in-flight state. STORE_TIME_NONE removes it. */
 static void put_back(struct stream *s, slice subject, uint64_t seq, int64_t at)
 {
     const struct schedule_message m = {
         .seq = seq, .subject = subject, .next = at, .move_to = STORE_TIME_NONE};
-    (void)schedule_table_stored(s->schedules, &m); /* its entry exists, so nothing is allocated */
+    (void)schedule_table_stored(s->schedules, &m); /* The schedule's entry exists, so nothing is allocated. */
 }
 
 /* ---- facts: what the schedule's own message does not show ---- */
 
-/* A catch-up brings its removals with it, and its messages may be older than today's policy. */
+/* A message from a catch-up ends no schedule: the catch-up includes the removals, and its messages may be
+ * older than the current policy. */
 slice schedule_ended_by(const struct incoming *d)
 {
     bool ends = !d->entry->copied && d->s->policy.current.rollups &&
@@ -315,7 +319,8 @@ bool schedules_note(struct incoming *d)
     int64_t due;
     if (!d->s->config.allow_msg_schedules)
         return true;
-    if (pattern.len > 0) /* A catch-up does not show the firings since. */
+    /* A catch-up does not show how often the schedule has fired since, so no fact is recorded for it. */
+    if (pattern.len > 0)
         return d->entry->copied || slice_starts(pattern, SLICE_LIT("@at ")) ||
                read_schedule(d->s, h, d->ts, d->ts, &due) != JS_OK || note_next(d, d->subject, due);
     if (scheduler.len > 0)
@@ -351,14 +356,16 @@ bool schedules_write(const struct stream *s, struct byte_buf *out)
 {
     struct store_state st;
     store_state(s->store, &st);
-    /* It must not be ahead of the messages: others might come under their numbers. */
+    /* The file must not cover messages that are not durable, because other messages may get their sequences
+     * after a crash. */
     if (s->schedules == NULL || s->schedules_scan || stream_visible(s) < st.last)
         return false;
     schedule_table_encode(s->schedules, st.last, out);
     return true;
 }
 
-/* Where to go on reading, with a table that knows what came before. */
+/* Starts a scan of the messages that the table does not cover yet, with a new table if necessary. Returns
+ * false on allocation failure. */
 static bool begin_scan(struct stream *s)
 {
     struct store_state st;
@@ -402,7 +409,7 @@ enum store_rc schedules_recover(struct stream *s, int64_t now)
 
 /* ---- firing ---- */
 
-/* Headers of the message that is copied, without those that are about its own storing. */
+/* Copies the headers for a fired message, except those that only concern the storing of the original. */
 static void copy_headers(struct codec_out *out, slice hdr)
 {
     codec_headers_begin(out, 0, SLICE_EMPTY);
@@ -422,7 +429,7 @@ static void add(struct codec_out *out, enum header name, slice value)
         codec_headers_field_unchecked(out, header_name(name), value);
 }
 
-/* The time between its quotes. */
+/* Formats a time as JSON does, and returns the text without its quotes. */
 static slice time_text(uint8_t text[64], int64_t ns)
 {
     struct codec_out out = codec_out_on(text, 64);
@@ -431,7 +438,8 @@ static slice time_text(uint8_t text[64], int64_t ns)
     return slice_make(text + 1, out.len - 2);
 }
 
-/* The message that a schedule makes, from `from` (the schedule itself, or the last one of its source). */
+/* Writes the headers of the message that a schedule fires. `from` is the schedule itself, or the last message
+ * on its source subject. */
 static void write_headers(struct codec_out *out, const struct store_msg *schedule,
                           const struct store_msg *from, int64_t next)
 {
@@ -447,7 +455,8 @@ static void write_headers(struct codec_out *out, const struct store_msg *schedul
     codec_headers_end(out);
 }
 
-/* A copy that outlives further calls of the store. */
+/* Copies the message into `buf`, so that it outlives further store calls. Returns false on allocation
+ * failure. */
 static bool keep(struct codec_out *buf, struct store_msg *m)
 {
     buf->len = 0;
@@ -486,7 +495,7 @@ static enum store_rc make_message(struct stream *s, const struct store_msg *sche
                                                .data = codec_out_slice(&s->fired)},
                                    .why = &why};
     enum stream_applied came = stream_ingest(s, &e, now);
-    if (came == STREAM_REFUSED) { /* by a limit or the quota, which may have room later */
+    if (came == STREAM_REFUSED) { /* A limit or the quota has refused the message, and may have room later. */
         warn_kept(s, schedule->subject, "could not fire", why.text, now);
         put_back(s, schedule->subject, schedule->seq, (stream_wall(s, now) + REFUSED) / NS_PER_S * NS_PER_S);
     }
@@ -506,7 +515,7 @@ static enum store_rc fire(struct stream *s, uint64_t seq, int64_t due, int64_t n
         return STORE_NO_MEMORY;
     headers_read(&h, schedule.hdr);
     slice pattern = header_value(&h, HEADER_SCHEDULE);
-    if (pattern.len == 0) /* a file told of one */
+    if (pattern.len == 0) /* A checkpoint file has listed a message that is no schedule. */
         return STORE_NOT_FOUND;
     bool once = slice_starts(pattern, SLICE_LIT("@at "));
     enum js_error error = read_schedule(s, &h, due, stream_wall(s, now), &next);
@@ -535,18 +544,20 @@ static enum store_rc fire_next(struct stream *s, int64_t now)
     int64_t due, wall = stream_wall(s, now);
     if (!schedule_table_due(s->schedules, &due) || !schedule_table_fire(s->schedules, wall, &subject, &seq))
         return STORE_EOF;
-    /* Its message would follow a write in flight, and move or purge the schedule that replaces this one. */
+    /* The schedule waits while a write on its subject is in flight. The fired message would follow that
+     * write, and move or purge the schedule that replaces this one. */
     bool replaced = inflight_find(&s->inflight, subject) != NULL;
     if (replaced)
         put_back(s, subject, seq, (wall / NS_PER_S + 1) * NS_PER_S);
     enum store_rc rc = replaced ? STORE_OK : fire(s, seq, due, now);
     if (rc == STORE_OK || rc == STORE_NOT_FOUND || rc == STORE_EOF)
         return STORE_OK;
-    /* With a log, or before a fetch, nothing was stored: the table, and so `subject`, is unchanged. */
+    /* In a replicated stream, or after STORE_AGAIN, nothing was stored. So the table is unchanged, and
+     * `subject` is still valid. */
     if (is_replicated(s) || rc == STORE_AGAIN)
         put_back(s, subject, seq, due);
     else if (s->schedules != NULL)
-        schedule_table_reset(s->schedules); /* it alone is in flight */
+        schedule_table_reset(s->schedules); /* No other schedule is in flight. */
     return rc;
 }
 
@@ -569,7 +580,8 @@ bool schedules_fire(struct stream *s, size_t budget, int64_t now)
 {
     if (s->rewound)
         return false;
-    if (s->schedules_scan && s->ready) /* they were allowed a moment ago */
+    /* The table must be built first, for example because an update has just allowed schedules. */
+    if (s->schedules_scan && s->ready)
         return schedules_recover(s, now) == STORE_MORE;
     if (s->schedules_stale) {
         schedule_table_removed_many(s->schedules, s->store);

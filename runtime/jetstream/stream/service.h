@@ -1,4 +1,4 @@
-/* service.h: how a stream serves its publishers, for the search for problems.
+/* service.h: counters that show whether a stream is serving its publishers, for the server's problem reports.
  *
  * Owner thread: the stream's. */
 #ifndef JETSTREAM_STREAM_SERVICE_H
@@ -11,8 +11,9 @@ struct stream;
 
 struct stream_service {
     bool has_unconfirmed; /* Messages or replies wait for the disk or for a quorum. */
-    uint64_t progress;    /* It changes whenever some of them are confirmed. */
-    uint64_t goal;        /* the `progress` at which all that wait now are confirmed */
+    uint64_t progress;    /* A counter that changes whenever some of the waiting writes are confirmed. */
+    /* The value of `progress` at which all writes that are waiting now are confirmed. */
+    uint64_t goal;
     uint64_t
         size_refusals; /* messages that max_bytes or the account's limit has refused since it was opened */
     uint64_t mqtt_refusals; /* captured MQTT messages that it has refused since it was opened */

@@ -1,4 +1,4 @@
-/* A stream's life, and what time does to it. */
+/* The lifecycle of a stream, its store hooks, its timers and its work in each turn. */
 #include "jetstream/stream/stream_private.h"
 
 #include "base/turn_work.h"
@@ -17,10 +17,10 @@
 
 #define NS_PER_MS       1000000LL
 #define NS_PER_S        (1000 * NS_PER_MS)
-#define FORGET_STEP     1000 /* ids that one turn forgets */
+#define FORGET_STEP     1000 /* Expired message IDs that one turn removes. */
 #define FORGET_APART    (50 * NS_PER_MS)
 #define MAINTAIN_MAX    (60 * NS_PER_S)
-#define TURN_STEPS      4 /* of long work */
+#define TURN_STEPS      4 /* Steps of long work in one turn. */
 #define NO_WAKE_REQUEST INT64_MAX
 
 void stream_log(struct stream *s, int level, const char *fmt, ...)
@@ -54,7 +54,8 @@ static void on_changed(void *ctx, int64_t msgs, int64_t bytes, uint64_t seq, sli
     if (msgs < 0 && s->schedules != NULL && seq != 0)
         schedule_table_removed(s->schedules, subject, seq);
     s->schedules_stale |= msgs < 0 && s->schedules != NULL && seq == 0;
-    /* An eviction brings back what only the bucket had. Consumers count again, as after a bulk removal. */
+    /* In a tiered stream, an eviction can bring back messages that only the bucket had. Consumers then
+     * recount, as after a bulk removal. */
     bool is_back = msgs > 0 && seq == 0 && s->tier != NULL;
     if (s->purging)
         purge_note_change(s, msgs, seq, subject);
@@ -157,7 +158,8 @@ struct store_limits stream_replica_store_limits(const struct stream_config *c)
 static enum long_step chore_step(struct long_task *task, size_t budget, int64_t now)
 {
     const struct chore *c = CONTAINER_OF(task, struct chore, task);
-    if (stream_is_removing(c->stream) && c->step != bulk_removal_step) /* The others see only its result. */
+    /* The other chores wait until the bulk removal is complete. */
+    if (stream_is_removing(c->stream) && c->step != bulk_removal_step)
         return LONG_DONE;
     return c->step(c->stream, budget, now) ? LONG_MORE : LONG_DONE;
 }
@@ -172,7 +174,8 @@ static void make_chores(struct stream *s)
 
 void stream_start_task(struct stream *s, struct long_task *task, int64_t now)
 {
-    if (long_work_start(&s->work, task, now)) /* a replica begins its gets after the turn */
+    /* A replica starts its gets after the stream's turn, so another turn is needed. */
+    if (long_work_start(&s->work, task, now))
         stream_wake(s, STREAM_NOW);
 }
 
@@ -191,9 +194,9 @@ bool stream_has_long_work(const struct stream *s)
     return s->work_remains;
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
-/* The front of each PubAck, which is no JSON encoder's work in Go either. */
+/* Builds the constant prefix of every PubAck. The Go server also writes it without a JSON encoder. */
 static bool write_ack_head(struct stream *s)
 {
     struct codec_out *out = &s->ack_head;
@@ -268,13 +271,14 @@ struct stream *stream_new(const struct stream_options *o)
                                  .max_payload = o->max_payload,
                                  .memory = o->memory,
                                  .ack_v2 = o->ack_v2,
-                                 /* In a bucket, values expire by design. */
+                                 /* In a KV bucket, values expire by design, so they do not become dead
+                                  * letters. */
                                  .expires_to_dead_letter = o->expires_to_dead_letter &&
                                                            !slice_starts(s->config.name, SLICE_LIT("KV_"))};
     return s;
 }
 
-/* Reads that are under way are given up, which the store has to hear. */
+/* Cancels the purges and reads in progress, which releases their cursors in the store. */
 struct store *stream_end(struct stream *s)
 {
     struct store *store = s->store;
@@ -346,7 +350,7 @@ uint64_t stream_visible(const struct stream *s)
     struct store_state st;
     store_state(s->store, &st);
     if (is_replicated(s))
-        return st.last; /* what was applied is committed */
+        return st.last; /* An applied entry is already committed. */
     store_progress(s->store, &p);
     if (p.durable_seq == st.last && !s->rewound)
         return st.last;
@@ -395,7 +399,7 @@ bool stream_roll_back(struct stream *s, int64_t now)
         return false;
     s->rewound = false;
     s->losses++;
-    s->expire_at = stream_wall(s, now); /* An expired message may be back. */
+    s->expire_at = stream_wall(s, now); /* The rollback may have brought back an expired message. */
     registry_interrupted(&s->consumer_registry);
     if (is_replicated(s)) /* the log brings the lost messages again, so consumers keep their positions */
         registry_purged(s, &(struct stream_purged){.first = 1, .last = st.last, .some = true}, now);
@@ -414,7 +418,7 @@ uint64_t stream_losses(const struct stream *s)
     return s->losses;
 }
 
-/* ---- one of several replicas ---- */
+/* ---- replication ---- */
 
 bool stream_is_durable(const struct stream *s, uint64_t mark)
 {
@@ -439,7 +443,7 @@ enum store_rc stream_truncate(struct stream *s, uint64_t last, int64_t now)
 static void forget_ids(struct stream *s, int64_t wall)
 {
     size_t lasting = lasting_ids(s), excess = s->ids.count > lasting ? s->ids.count - lasting : 0;
-    if (excess == 0) /* An undo may have taken the id that the time was set for. */
+    if (excess == 0) /* A rollback may have removed the ID for which `forget_at` was set. */
         s->forget_at = STORE_TIME_NONE;
     if (excess == 0 || (s->forget_at != STORE_TIME_NONE && s->forget_at > wall))
         return;
@@ -450,9 +454,9 @@ static void forget_ids(struct stream *s, int64_t wall)
         s->forget_at = wall + FORGET_APART;
 }
 
-/* With a log nobody waits for the store, and what a crash takes from it comes again: it is written in large
- * pieces, by itself when much has gathered, else with the next maintenance. An fsync for each change would
- * stand in front of the log's next one. */
+/* Returns true if the store need not be committed in every turn. No reply of a replica waits for the store,
+ * and the Raft log restores what a crash loses. The store therefore writes when much has accumulated, or at
+ * the next maintenance. An fsync for each change would delay the log's next fsync. */
 static bool may_gather(const struct stream *s)
 {
     return is_replicated(s) && !s->log_may_end;
@@ -481,11 +485,11 @@ bool stream_awaits_sync(const struct stream *s)
 void stream_log_may_end(struct stream *s, bool may)
 {
     if (may && !s->log_may_end)
-        (void)stream_sync(s); /* The migration waits for its end. */
+        (void)stream_sync(s); /* The migration waits until the sync has ended. */
     s->log_may_end = may;
 }
 
-/* Every second while something changes, then ever less. */
+/* Runs the store's maintenance: every second while the store changes, and otherwise at doubling intervals. */
 static void maintain(struct stream *s, int64_t now)
 {
     struct store_progress p;
@@ -498,7 +502,8 @@ static void maintain(struct stream *s, int64_t now)
     if (s->maintain_at == STORE_TIME_NONE || s->maintain_at > now)
         return;
     store_commit(s->store);
-    store_maintain(s->store, stream_wall(s, now)); /* what fails is tried again, and has been logged */
+    /* The store logs a failure, and retries at the next maintenance. */
+    store_maintain(s->store, stream_wall(s, now));
     if (stream_roll_back(s, now))
         retention_retry(s);
     s->maintain_every = s->maintain_every < MAINTAIN_MAX ? s->maintain_every * 2 : MAINTAIN_MAX;
@@ -518,7 +523,8 @@ void stream_when_ready(struct stream *s, stream_done_fn fn, void *ctx)
     s->fetchers[s->fetcher_count++] = (struct fetcher){fn, ctx};
 }
 
-/* Those who wait for the store ask again, and perhaps wait again. */
+/* After a read from disk has completed, resumes the tasks, callbacks and consumers that were waiting. Each
+ * repeats its call, and may wait again. */
 static void notify_fetched(struct stream *s)
 {
     struct fetcher *list = s->fetchers;
@@ -574,7 +580,7 @@ void stream_turn(struct stream *s, int64_t now)
     s->in_turn = true;
     if (s->sync.holds_writers && !stream_awaits_sync(s)) {
         s->sync.holds_writers = false;
-        stream_wake(s, STREAM_NOW); /* A replica's log goes on. */
+        stream_wake(s, STREAM_NOW); /* A replica can continue to apply its log. */
     }
     stream_roll_back(s, now);
     bool more = !s->ready && recover_step(s, now);
@@ -588,7 +594,7 @@ void stream_turn(struct stream *s, int64_t now)
     uint64_t tier_saw = s->tier != NULL ? stream_visible(s) : 0;
     history_turn(s);
     if (!may_gather(s))
-        store_commit(s->store); /* a failure is told by on_progress */
+        store_commit(s->store); /* on_progress reports a failure. */
     stream_roll_back(s, now);
     more |= s->tier != NULL && stream_visible(s) > tier_saw; /* A tier evicts only for visible messages. */
     reply_send_due(s);

@@ -28,7 +28,10 @@
  *
  * `now` and sink.wake_at are nanoseconds of the monotonic clock. Timestamps are nanoseconds of the Unix
  * epoch, and stream_wall converts. STORE_TIME_NONE means no time. The stream copies the slices that it keeps.
- * Slices passed to a callback are valid only during the call. */
+ * Slices passed to a callback are valid only during the call.
+ *
+ * Tests: test_stream_publish, test_stream_batch, test_stream_consumers, test_stream_removal,
+ * test_stream_faults, test_stream_replicas, test_stream_update */
 #ifndef JETSTREAM_STREAM_H
 #define JETSTREAM_STREAM_H
 
@@ -66,8 +69,8 @@ struct stream_sink {
     void *ctx;
     /* Sends a reply. The message's `subject` is the reply subject of the publish or request. */
     void (*answer)(void *ctx, const struct stream_message *);
-    /* Sends a replicated stream's refusal that names its last sequence or message id, once this server is
-     * known to lead still. May be NULL; `answer` then sends it at once. */
+    /* Sends a replicated stream's refusal that names its last sequence or message id, once this server has
+     * confirmed that it is still the leader. May be NULL; `answer` then sends it at once. */
     void (*conflict)(void *ctx, const struct stream_message *);
     /* Sends a reply like `answer`, but returns false and sends nothing if the receiver's buffer is nearly
      * full. Batched direct gets use it for backpressure. */
@@ -174,7 +177,8 @@ size_t stream_consumer_count(const struct stream *);
  * acks. If retention allows, a later turn removes the message. Sequence 0 makes the stream check all
  * messages. Callbacks may call this function. */
 void stream_settled(struct stream *, uint64_t seq);
-/* The same for the consumer with that configuration, which may only be repeating an ack. */
+/* Like stream_settled, for the consumer with this configuration. A mirror or source may only be repeating an
+ * ack, which this function detects. */
 void stream_settled_by(struct stream *, const struct consumer_config *, uint64_t seq);
 /* Returns the highest sequence that may be shown to clients. Code that reads the store directly must stop
  * there. */
@@ -225,20 +229,22 @@ struct stream_options {
     slice account;       /* the account's name */
     slice account_hash;  /* for consumer_stream.account_hash */
     bool ack_v2;         /* for consumer_stream.ack_v2 */
-    bool
-        duplicates_first; /* Without replicas too, a message's ID is checked before its expected sequences. */
+    /* A message's ID is checked before its expected sequences even in an unreplicated stream. */
+    bool duplicates_first;
     bool expires_to_dead_letter; /* for consumer_stream.expires_to_dead_letter */
-    int64_t max_payload;         /* the server's; bounds a rewritten counter message; 0 or less: no limit */
-    const struct memory_budget *memory; /* or NULL */
-    int64_t max_pending;   /* the server's; bounds the bytes that one direct get sends; 0: 64 MiB */
+    /* The server's max_payload, which bounds a rewritten counter message. 0 or less means no limit. */
+    int64_t max_payload;
+    const struct memory_budget *memory; /* The server's memory budget, or NULL. */
+    /* The server's max_pending, which bounds the bytes that one direct get sends. 0 means 64 MiB. */
+    int64_t max_pending;
     uint8_t hash_seed[16]; /* random */
     struct stream_sink sink;
     struct stream_quota quota;
     /* Reserves bytes like quota.reserve, with its `ctx`, up to STREAM_OVERDRAFT above the limit. Returns
      * false if they do not fit. May be NULL. */
     bool (*overdraw)(void *ctx, int64_t bytes);
-    /* Charges the bytes of an open atomic batch, or returns them if they are negative, which cannot fail. It
-     * gets quota.ctx, and may be NULL. */
+    /* Charges the bytes of an open atomic batch to the quota. Negative bytes release a charge, which cannot
+     * fail. The function is called with quota.ctx, and may be NULL. */
     enum js_error (*stage)(void *ctx, int64_t bytes);
     struct stream_batch_limits batches;
     /* Server-wide counters of open batches, which must outlive the stream. Each is required if the
@@ -259,8 +265,8 @@ struct store_hooks stream_store_hooks(struct stream *);
 /* Returns the limits with which the store must be opened. They omit the limits on counts and bytes: a
  * crash may have left a partial batch at the end, which must be cut off before it evicts other messages. */
 struct store_limits stream_store_limits(const struct stream_config *);
-/* Returns those limits for a replica, whose store must not expire messages by this server's clock while it
- * opens. */
+/* Like stream_store_limits, but without max_age: a replica's store must not expire messages by this server's
+ * clock while it opens. */
 struct store_limits stream_replica_store_limits(const struct stream_config *);
 /* Gives the opened store to the stream and starts recovery, which continues in the following turns. */
 void stream_open(struct stream *, struct store *, int64_t now);
@@ -340,8 +346,8 @@ enum stream_entry_kind {
 };
 /* What a source knows of its origin's timestamps at its position. Both are 0 if it knows nothing. */
 struct origin_times {
-    int64_t ts;     /* of the message there, or STORE_TIME_NONE */
-    int64_t latest; /* no message up to there is newer */
+    int64_t ts;     /* The timestamp of the origin's message at that position, or STORE_TIME_NONE. */
+    int64_t latest; /* An upper bound of the timestamps of the origin's messages up to that position. */
 };
 /* What the leader decided about a message when it proposed it, so that no replica decides it again from its
  * own configuration, consumers or last message id. Entries of Go leaders carry no decision. */
@@ -349,7 +355,7 @@ struct stream_decision {
     bool made;
     bool no_interest;           /* the message only uses up a sequence */
     slice subject;              /* after the stream's transform */
-    struct origin_times origin; /* of a source's copy, also without `made` */
+    struct origin_times origin; /* For a message from a source. It is valid even if `made` is false. */
 };
 /* One change of a stream. */
 struct stream_entry {
@@ -357,14 +363,17 @@ struct stream_entry {
     struct stream_decision decision;
     /* The message comes from a mirror, source, schedule or expiry, so the rules for clients do not apply. */
     bool sourced;
-    enum copy_kind copy; /* for the admission; the log does not keep it */
-    bool as_stored;      /* the subject is final: the stream's transform does not apply */
-    bool mirrored;       /* `seq` and `ts` are those of the mirror's origin */
-    bool copied;         /* copied from another replica: stored unchanged and without validation */
-    bool admitted;       /* has passed stream_admit */
-    bool recent;         /* the leader has just accepted it, whatever `ts` says */
-    bool more;           /* more entries of its atomic batch follow */
-    bool erase;          /* for STREAM_REMOVE: overwrite the message's bytes */
+    /* How the server derived the message, which selects the limits for its admission. The log does not record
+     * it. */
+    enum copy_kind copy;
+    bool as_stored; /* the subject is final: the stream's transform does not apply */
+    bool mirrored;  /* `seq` and `ts` are those of the mirror's origin */
+    bool copied;    /* copied from another replica: stored unchanged and without validation */
+    bool admitted;  /* has passed stream_admit */
+    /* The leader has just accepted the message, even if `ts` differs from this server's clock. */
+    bool recent;
+    bool more;  /* more entries of its atomic batch follow */
+    bool erase; /* for STREAM_REMOVE: overwrite the message's bytes */
     uint64_t seq;
     uint64_t count;
     int64_t ts; /* when the leader accepted the message; STORE_TIME_NONE: now */
@@ -392,19 +401,20 @@ enum stream_applied stream_ingest(struct stream *, const struct stream_entry *, 
 /* Returns the last sequence that the stream will have once all messages in flight are applied. It does not
  * count the gaps that a mirror has proposed. */
 uint64_t stream_last_proposed(const struct stream *);
-/* Returns a mark for the messages that this leader has proposed so far. */
+/* Returns a position that covers all messages that this leader has proposed so far, for
+ * stream_has_committed. */
 uint64_t stream_proposal_mark(const struct stream *);
-/* Returns whether the copied messages before that mark are committed. After the log has refused one, it
- * returns false until the leader changes. */
+/* Returns true if the mirrored or sourced messages before `mark` are committed. After the log has dropped one
+ * of them, it returns false until the leader changes. */
 bool stream_has_committed(const struct stream *, uint64_t mark);
 /* Applies an entry: a committed one on each replica, or any entry if the stream is not replicated. The
  * leader replies to the publisher. `seq` may be NULL. It receives the message's sequence or, for
  * STREAM_REMOVE and STREAM_PURGE, the number of removed messages. */
 enum stream_applied stream_apply(struct stream *, const struct stream_entry *, int64_t now, uint64_t *seq);
-/* Passes over a message of the log that the store has already, or had, as `seq`. Restores what the store does
- * not record: the message id and the source's position. With `finish` it also repeats the removals that the
- * message causes, which a crash may have interrupted. Returns STREAM_APPLIED, STREAM_REFUSED if the message
- * was refused the first time, STREAM_DUPLICATE if the store has a different message at `seq`, or
+/* Replays a log entry whose message the store already has, or once had, as `seq`. Restores what the store
+ * does not record: the message id and the source's position. With `finish` it also repeats the removals that
+ * the message causes, which a crash may have interrupted. Returns STREAM_APPLIED, STREAM_REFUSED if the
+ * message was refused the first time, STREAM_DUPLICATE if the store has a different message at `seq`, or
  * STREAM_BROKEN. */
 enum stream_applied stream_replay(struct stream *, const struct stream_entry *, uint64_t seq, bool finish);
 /* Forgets a proposed entry that will never be committed. */
@@ -500,7 +510,7 @@ void stream_state_write(struct stream *, struct codec_json_writer *, const struc
 /* Starts tracking how far these sources have been read, in place of the previous set. The names are those
  * of store/source_table.h. Returns STORE_OK, STORE_NO_MEMORY, or STORE_TOO_MANY for more than 65536 names. */
 enum store_rc stream_track_sources(struct stream *, const slice *names, size_t count);
-/* Takes a step in finding the unrecorded ones, by reading the stream backward. Returns STORE_OK when all are
+/* Takes a step of the backward search for source positions that have no record. Returns STORE_OK when all are
  * known. Call it again after STORE_MORE, and in a later turn after STORE_AGAIN. */
 enum store_rc stream_track_step(struct stream *);
 /* Returns how often the stream has lost its last messages to a failed write or a truncation. After each

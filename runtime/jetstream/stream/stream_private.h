@@ -46,7 +46,7 @@ struct limit_change {
     bool running;
     int64_t began;
     struct store_cursor cursor;
-    stream_done_fn done; /* the update's; may be NULL */
+    stream_done_fn done; /* The update's completion callback. May be NULL. */
     void *ctx;
 };
 
@@ -61,7 +61,8 @@ struct policy_state {
     bool sweep_owed; /* policy_may_release has refused a removal */
 };
 
-/* A kind of long work of which a stream has one instance. Its cursor is part of the stream. */
+/* A kind of long work, such as expiry, of which a stream has one instance. The stream itself holds its
+ * progress. */
 struct chore {
     struct long_task task;
     struct stream *stream;
@@ -78,13 +79,14 @@ struct stream_tiering {
 
 struct history_state {
     struct store *store; /* the file store that has the notes, or NULL */
-    uint64_t through;    /* the notes that the start has read cover the messages up to here */
-    uint64_t closed_at;  /* the last sequence at their last clean stop */
-    uint64_t file_after; /* the newest file has the IDs of the messages after this one */
+    uint64_t through;    /* The notes that recovery has read cover the messages up to this sequence. */
+    uint64_t closed_at;  /* The stream's last sequence at the last clean stop that the notes record. */
+    uint64_t file_after; /* The newest notes file has the IDs of the messages after this sequence. */
     uint64_t settled;    /* the sequence of the last facts_settle */
     size_t pruned_to;    /* the number of facts after the last pruning */
     uint64_t deferrable; /* bytes of further messages whose notes may be deferred */
-    uint64_t noted_seq;  /* of the last message with notes in the newest file, like `noted_ts`; or 0 */
+    /* The sequence of the last message with notes in the newest file, or 0. `noted_ts` is its timestamp. */
+    uint64_t noted_seq;
     int64_t noted_ts;
     struct byte_buf note;
 };
@@ -99,7 +101,7 @@ struct stream {
     struct codec_out ack_head; /* {"stream":"S","seq": */
     struct codec_out ack;
     struct store *store;
-    struct tier *tier; /* whose store that is; or NULL */
+    struct tier *tier; /* The stream's tier, which then provides `store`, or NULL. */
     struct stream_tiering tiering;
     struct policy_state policy;
     bool leads;
@@ -108,15 +110,15 @@ struct stream {
     bool log_may_end; /* see stream_log_may_end */
     struct {
         bool holds_writers;
-        uint64_t mark, last; /* of the store, when the sync began */
+        uint64_t mark, last; /* The store's write position and last sequence when the sync began. */
     } sync;                  /* sync.h */
 
     /* State derived from the messages. It is rolled back with them. */
     struct msg_ids ids;
     uint64_t ids_through;                  /* during recovery: `ids` covers the messages up to here */
-    struct codec_out last_id;              /* of the last message that was accepted */
-    bool last_id_lost;                     /* that message is gone, and nothing has recorded its id */
-    struct codec_out proposed_id;          /* of the last message in `inflight` */
+    struct codec_out last_id;              /* The Nats-Msg-Id of the last accepted message. */
+    bool last_id_lost;                     /* The last message is gone, and its ID was not recorded. */
+    struct codec_out proposed_id;          /* The Nats-Msg-Id of the last message in `inflight`. */
     uint64_t mqtt_refusals, size_refusals; /* see service.h */
     uint64_t losses;                       /* see stream_losses */
     bool rewound;                          /* a write has failed, and stream_roll_back has yet to succeed */
@@ -124,20 +126,23 @@ struct stream {
     bool schedules_stale;                  /* a bulk removal may have removed schedules */
     bool schedules_void;                   /* the table is invalid and must be rebuilt from all messages */
     bool schedules_scan;                   /* the table is being rebuilt */
-    int64_t schedule_at;                   /* of the wall clock, like expire_at and forget_at */
+    /* When schedules are checked next. This is wall-clock time, like expire_at and forget_at. */
+    int64_t schedule_at;
     struct facts facts;
     struct history_state history;
-    int64_t snapshot_last_ts;      /* for stream_last_time, until the next copy; otherwise 0 */
-    struct source_table *search;   /* for positions that have no fact; NULL: none is running */
+    /* The last timestamp from a snapshot, for stream_last_time. It is 0 again after the next sourced
+     * message. */
+    int64_t snapshot_last_ts;
+    struct source_table *search;   /* The running search for source positions that have no fact, or NULL. */
     struct byte_buf saved_sources; /* sources.db, until the first search has ended */
-    struct byte_buf source_names;  /* a u32 length before each */
+    struct byte_buf source_names;  /* The names of the tracked sources, each after a u32 length. */
 
     struct consumer_registry consumer_registry;
     struct reply_queue waiting;
     struct reply_queue owed;     /* see owed.h */
     struct inflight inflight;    /* proposed and not yet applied */
     uint64_t landed;             /* counts the messages that have left `inflight` by being applied */
-    bool dropped_a_copy;         /* the log has refused a copied message under this leader */
+    bool dropped_a_copy;         /* The log has dropped a sourced message under this leader. */
     struct atomic_batch *atomic; /* the open atomic batches */
     size_t atomic_open;
     size_t staged_bytes;
@@ -156,15 +161,19 @@ struct stream {
     size_t fetcher_count;
     bool fetched;
     bool in_turn;
-    bool work_remains;      /* the last turn left long work that is ready to continue */
-    int64_t reserved;       /* bytes taken from the quota for the message that is being stored */
-    uint64_t drain_ceiling; /* the size up to which mqtt_drain.h lets it grow; 0: not set */
+    bool work_remains; /* the last turn left long work that is ready to continue */
+    int64_t reserved;  /* bytes taken from the quota for the message that is being stored */
+    /* The size up to which mqtt_drain.h lets the stream grow, or 0 if it is not set. */
+    uint64_t drain_ceiling;
     int64_t expire_at;
-    struct byte_buf expired;  /* expired messages that may need delete markers */
-    int64_t forget_at;        /* when message ids expire next */
-    int64_t may_step_down_at; /* for lack of disk space */
-    bool replicas_full;       /* backpressure.h */
-    bool steps_down; /* in the next turn, because that drops the batches of the publish in progress */
+    struct byte_buf expired; /* expired messages that may need delete markers */
+    int64_t forget_at;       /* when message ids expire next */
+    /* The earliest time at which the leader may step down again for lack of disk space. */
+    int64_t may_step_down_at;
+    bool replicas_full; /* backpressure.h */
+    /* The leader steps down in the next turn. Doing so at once would drop the batch of the publish in
+     * progress. */
+    bool steps_down;
     int64_t maintain_at;
     int64_t maintain_every;
     uint64_t maintained; /* the store's write position at the last check */
@@ -173,10 +182,10 @@ struct stream {
 
     struct mappings mappings;
     uint64_t mapped;        /* subjects transformed so far */
-    int64_t warn_of_age_at; /* no warning about a schedule that max_age will end before this time */
-    int64_t warn_full_at;   /* no warning about a full stream's markers and schedules before this time */
+    int64_t warn_of_age_at; /* The earliest time for the next warning that max_age will end a schedule. */
+    int64_t warn_full_at;   /* The earliest time for the next warning of warn_of_full_stream. */
     struct misses misses;
-    int64_t warn_again; /* no warning about republishing or schedules before this time */
+    int64_t warn_again; /* The earliest time for the next warning about republishing, loops or schedules. */
 
     /* Scratch buffers for rewritten and republished messages. */
     struct codec_out copy_subject;
@@ -233,7 +242,7 @@ struct incoming {
     uint64_t duplicate_of; /* with VERDICT_DUPLICATE: the sequence of the original */
     struct js_failure *why;
     uint64_t seq;        /* set by history_begin, unless the message cannot change the history */
-    uint64_t notes_from; /* where its notes begin; 0: it has none */
+    uint64_t notes_from; /* The offset at which the message's notes begin, or 0 if it has none. */
     bool replayed;       /* the store has or had the message as `seq` */
     bool checked;        /* validation has passed */
     bool no_interest;
@@ -262,10 +271,10 @@ bool incoming_remove_header(struct incoming *, enum header);
  * A stream with sources may have no duplicate window, and then keeps only the ids of redriven messages. */
 int64_t id_window(const struct stream *);
 bool keeps_id(const struct stream *, slice hdr);
-/* Returns how many of its newest ids the stream keeps beyond that time. MQTT's stream needs them because a
- * client may repeat the release of a QoS 2 message after an outage of any length. */
+/* Returns how many of its newest ids the stream keeps beyond the duplicate window. MQTT's stream needs them
+ * because a client may repeat the release of a QoS 2 message after an outage of any length. */
 size_t lasting_ids(const struct stream *);
-/* Returns the time up to which a start need not read messages for their ids. `last` is the time of the
+/* Returns the time up to which recovery need not read messages for their ids. `last` is the time of the
  * stream's last message. */
 int64_t ids_expired_at(const struct stream *, int64_t last, int64_t now);
 
@@ -287,7 +296,8 @@ enum verdict rule_no_source(struct incoming *);
 enum verdict rule_duplicate(struct incoming *);
 enum verdict rule_expected_last_id(struct incoming *);
 enum verdict rule_rollup(struct incoming *);
-enum rollup rollup_requested(const struct incoming *); /* by the header, whether allowed or not */
+/* Returns the rollup that the header requests, whether or not the stream allows it. */
+enum rollup rollup_requested(const struct incoming *);
 enum verdict rule_server_room(struct incoming *);
 enum verdict rule_ttl(struct incoming *);
 enum verdict rule_increment(struct incoming *); /* counter.c */
@@ -301,7 +311,8 @@ enum verdict rule_scheduler(struct incoming *);
 
 /* ---- admit.c ---- */
 
-/* Validates a message that is about to be stored. An admitted one gets only the checks of every replica. */
+/* Validates a message that is about to be stored. An admitted message gets only the checks that every replica
+ * repeats. */
 enum verdict stream_validate(struct incoming *);
 /* Validates a message against the stream and the entries in flight, before the leader proposes it. */
 enum verdict stream_admit(struct incoming *);
@@ -312,7 +323,7 @@ enum verdict stream_admit_with(struct incoming *, struct inflight *batch);
  * applied. Reserves nothing. */
 enum verdict admit_quota(struct incoming *, uint64_t bytes);
 /* Reserves bytes in the account's quota, or in its overdraft for a dead letter that may use it. The writes
- * of mqtt_drain.h pass the quota. */
+ * of mqtt_drain.h may exceed the quota. */
 enum js_error quota_reserve(const struct incoming *, int64_t bytes);
 /* Runs the checks that precede admission or batching: sealed stream, quota and message size. */
 enum verdict batch_check_first(struct incoming *);
@@ -364,8 +375,8 @@ void fast_lost(const struct incoming *);
 void fast_batches_lead(struct stream *, int64_t now);
 void fast_batches_expire(struct stream *, int64_t now);
 void fast_batches_drop(struct stream *);
-/* Marks the batches whose latest message has the reply_mark `from` or a later one. Their next message ends
- * them. */
+/* Marks as failed the batches whose latest message has the reply_mark `from` or a later one. The next message
+ * of such a batch ends it with an error. */
 void fast_batches_fail(struct stream *, uint64_t from, enum store_rc);
 
 /* ---- publish.c ---- */
@@ -396,7 +407,8 @@ static inline bool is_replicated(const struct stream *s)
     return s->options.log.propose != NULL;
 }
 
-/* Returns true while a removal takes steps that another change would have to complete at once. */
+/* Returns true while a bulk removal or a change of limits is running in steps. Other changes should wait,
+ * because they would have to complete that work in one call. */
 static inline bool holds_changes(const struct stream *s)
 {
     return s->removal != NULL || s->policy.change.running;
@@ -430,7 +442,8 @@ static inline int64_t sooner(int64_t a, int64_t b)
 
 /* Implements store_hooks.expired: queues the message for a removal or a delete marker. */
 void on_expired(void *ctx, const struct store_msg *, enum store_expire_why, bool last_of_subject);
-/* Logs, at most once a minute, what a full stream has done for a message of its own on the subject. */
+/* Warns, at most once a minute, that the stream had no room for a delete marker or a schedule's message on
+ * the subject. `what` describes the consequence. */
 void warn_of_full_stream(struct stream *, const char *what, slice subject, int64_t now);
 /* Takes one step of expiry. Returns true if more messages are due. */
 bool expire(struct stream *, size_t budget, int64_t now);
@@ -440,7 +453,8 @@ void expiry_stored(struct stream *, int64_t ttl_s, int64_t ts);
 /* ---- policy.c ---- */
 
 void policy_start(struct stream *);
-/* Gives the store the document of a new configuration and, in local mode, its limits. */
+/* Gives the store the JSON document `meta` of a new configuration and, in local mode (policy.h), its
+ * limits. */
 enum store_rc policy_configure(struct stream *, const struct stream_config *, slice meta, int64_t now);
 /* Calls `done` when the limits of the last policy_configure are enforced and that is durable. */
 void policy_after_change(struct stream *, stream_done_fn done, void *ctx);
@@ -464,10 +478,11 @@ void mappings_free(struct mappings *);
 slice map_input(struct stream *, slice subject);
 /* Returns true and sets *to if this replica republishes messages on the subject. */
 bool republish_to(struct stream *, slice subject, int64_t now, slice *to);
-/* Sends the copy to `to` once `mark` is durable. `last` is the previous sequence on the subject, or 0. */
+/* Republishes the message to `to` once `mark` is durable. `last` is the previous sequence on the subject, or
+ * 0. */
 void republish(struct stream *, slice to, const struct store_msg *, uint64_t last, uint64_t mark);
-/* Appends the message's headers and those that every copy gets (Nats-Stream, Nats-Subject, Nats-Sequence,
- * Nats-Time-Stamp), without the final empty line. */
+/* Appends the message's headers and those that a republish or a direct get adds (Nats-Stream, Nats-Subject,
+ * Nats-Sequence, Nats-Time-Stamp), without the final empty line. */
 void headers_of_copy(struct codec_out *, slice stream, const struct store_msg *);
 void header_put_number(struct codec_out *, const char *name, uint64_t value);
 
@@ -485,7 +500,8 @@ static inline enum long_step step_result(enum store_rc rc)
 /* Replaces the buffer's content. On allocation failure it empties the buffer and returns false. */
 bool out_set(struct codec_out *, slice bytes);
 
-/* Returns the hooks for a tier, which stands between the stream and those of stream_store_hooks. */
+/* Returns the hooks through which a tier reports to the stream. The local store reports to the tier through
+ * stream_store_hooks. */
 struct store_hooks stream_own_hooks(struct stream *);
 
 /* In positions.c: notes that the facts do not cover the messages. Returns false on allocation failure. */
@@ -493,10 +509,11 @@ bool positions_doubt(struct stream *);
 
 /* ---- tiering.c ---- */
 
-/* An update calls the first before it changes anything, and the second afterwards. */
+/* An update calls tiering_prepare_update before it changes anything, and tiering_updated afterwards. */
 enum store_rc tiering_prepare_update(struct stream *, const struct stream_config *next);
 void tiering_updated(struct stream *);
-/* Gives the tier its turn. Returns the time of the next, or STORE_TIME_NONE. */
+/* Runs the tier's work for this turn. Returns the time at which the tier needs another turn, or
+ * STORE_TIME_NONE. */
 int64_t tiering_turn(struct stream *, int64_t now);
 /* Returns the result of a request's read, with STORE_UNAVAILABLE if the request should wait no longer. */
 enum store_rc tiering_result(const struct stream *, enum store_rc);
@@ -514,11 +531,13 @@ void purges_free(struct stream *);
 
 /* ---- bulk_removal.c ---- */
 
-/* Removes the messages before `seq` on the subject, or all of them if it is empty. Many go in steps. */
+/* Removes the messages before `seq` on the subject, or on all subjects if it is empty. A large removal
+ * continues in steps. */
 enum store_rc bulk_removal_roll_up(struct stream *, slice subject, uint64_t seq);
 /* Notes a message of an atomic batch, whose rollup and limit per subject wait for the batch's end. */
 enum store_rc bulk_removal_after_batch(struct stream *, uint64_t seq, enum rollup, slice subject);
-/* Makes those removals, in steps if they are many. The stream's own limits come last. */
+/* Makes the removals that bulk_removal_after_batch has recorded, in steps if they are many. The limits of the
+ * whole stream are enforced last. */
 enum store_rc bulk_removal_end_batch(struct stream *);
 /* Takes the next step. Returns true if more work is ready. */
 bool bulk_removal_step(struct stream *, size_t budget, int64_t now);
@@ -547,14 +566,14 @@ bool schedules_note(struct incoming *);
 /* Applies a FACT_SCHEDULE to the table. Unless it is `exact`, the table may know of a later firing. */
 void schedules_follow(struct stream *, const struct fact *, bool exact);
 bool schedule_fact_is_obsolete(void *stream, const struct fact *);
-/* Read and write sched.db. The second returns false if the table may not be saved now. */
+/* Read and write sched.db. schedules_write returns false if the table may not be saved now. */
 void schedules_read(struct stream *, slice bytes);
 bool schedules_write(const struct stream *, struct byte_buf *);
 
 /* ---- history.c. Here and in the next two sections, false means an allocation failure. ---- */
 
-/* Records the history of a validated message, just before it is stored. Call history_abort if either fails.
- */
+/* Records the history of a validated message, just before it is stored. Call history_abort if this call or
+ * the write to the store fails. */
 bool history_begin(struct incoming *);
 void history_abort(const struct incoming *);
 /* Sets a fact of the message in history_begin. */
@@ -563,7 +582,8 @@ bool history_note(struct incoming *, enum fact_kind, slice name, slice value);
 bool history_set(struct stream *, const struct fact *);
 /* Drops the history of the messages after `last`, which the store has lost. */
 void history_undo(struct stream *, uint64_t last);
-/* Call it in each turn, before the commit. */
+/* Settles and prunes the facts, and writes a checkpoint if one is due. Call it in each turn, before the
+ * commit. */
 void history_turn(struct stream *);
 struct batch_range {
     uint64_t first, last;
@@ -571,7 +591,8 @@ struct batch_range {
 };
 /* Returns the last atomic batch that a stream without replicas has begun to store, or zeros. */
 struct batch_range history_last_batch(const struct stream *);
-/* Returns how many messages of an incomplete atomic batch such a stream holds if it ends at `last`, or 0. */
+/* Returns how many messages of an incomplete atomic batch an unreplicated stream holds if it ends at `last`,
+ * or 0. */
 uint64_t history_batch_part(const struct stream *, uint64_t last);
 /* Returns the last FACT_BATCH through sequence `last`. Returns NULL if there is none, and in a replica or a
  * mirror, which gets the rest of a batch again. */
@@ -590,9 +611,9 @@ bool history_log_after_failure(struct stream *);
 void history_log_count(const struct incoming *);
 /* Replaces a stale log. Call it before the store uses another sequence. */
 bool history_log_prepare(struct stream *);
-/* Begins the message's notes, unless that is done. */
+/* Begins the notes of a message, unless they have been begun already. */
 bool history_log_message(struct incoming *);
-/* Begins them with its ID instead. */
+/* Begins the notes of a message with its ID, in place of history_log_message. */
 bool history_log_id(struct incoming *, slice id);
 bool history_log_fact(struct stream *, const struct fact *);
 void history_log_retract(const struct incoming *);
@@ -608,18 +629,20 @@ void history_log_close(struct stream *);
 
 /* ---- absent_consumers.c ---- */
 
-/* Records a change of a copied work queue's workers, or that a restored interest stream has its consumers
- * again. Call it in each turn. */
+/* Records a change of the workers of a work queue that has a mirror or source, or that a restored interest
+ * stream has its consumers again. Call it in each turn. */
 void absent_note_workers(struct stream *);
 /* Records that the durables of a restored stream have been assigned. Call it in each turn. */
 void absent_note_assignments(struct stream *);
-/* Returns true if this replica leads, and still awaits that. */
+/* Returns true if this replica leads, and still awaits the assignments of a restored stream's durable
+ * consumers. */
 bool absent_awaits_assignments(const struct stream *);
 /* Records that a consumer has joined, has changed or is deleted. */
 void absent_note_consumer(struct stream *, const struct consumer_config *, bool deleted);
 /* Finds the consumers that a restart has ended, after the others have joined. */
 void absent_find_lost(struct stream *);
-/* Appends the fact with which a backup of an interest stream awaits its consumers. */
+/* Appends, for a backup of an interest stream, the fact that makes the restored stream wait for its
+ * consumers. */
 void absent_write_awaited(const struct stream *, struct byte_buf *facts);
 /* These return true if a sweep has to keep the message for a consumer that is not there. */
 bool absent_awaited_may_need(const struct stream *, uint64_t seq);
@@ -632,7 +655,7 @@ bool absent_consumer_may_need(const struct stream *, uint64_t seq, slice subject
 bool positions_open(struct stream *, slice file, uint64_t last);
 /* Starts the search for the positions that have no fact. */
 enum store_rc positions_begin(struct stream *);
-/* Records the position that a copy shows, for history_begin. */
+/* Records the source position in a sourced message's headers, for history_begin. */
 bool positions_note(struct incoming *);
 /* Returns true if the stream knows a later position than this FACT_POSITION, as during a replay. */
 bool position_is_outdated(const struct stream *, const struct fact *);
@@ -651,9 +674,9 @@ enum store_rc recover_tail(struct stream *, int64_t now);
 enum store_rc recover_rollups(struct stream *);
 /* Skips the sequences that a lost last block may have had, so that none names two messages. */
 enum store_rc recover_lost_sequences(struct stream *, int64_t now);
-/* Takes back the messages after sequence `last` of a stream without replicas, whose batch or rollup has
- * failed with `rc`. A file store also refuses its other changes that are not durable, and keeps a complete
- * write that is. */
+/* Rolls back the messages after sequence `last` of a stream without replicas, whose batch or rollup has
+ * failed with `rc`. A file store also fails its other changes that are not durable. It keeps a complete write
+ * that is already durable. */
 void recover_from_partial_write(struct stream *, uint64_t last, enum store_rc rc, int64_t now);
 /* Reads the last message id from the store, whose last sequence is `last`. */
 void recover_last_id(struct stream *, uint64_t last);

@@ -29,8 +29,9 @@ static void put_config(void *ctx, struct byte_buf *to)
     free(out.ptr);
 }
 
-/* A recovered stream is like one that was restored from a backup up to `last`. A source whose position has
- * moved since then is searched for in the messages. */
+/* Writes the facts for a recovery from the tier. The recovered stream is like one that was restored from a
+ * backup up to `last`. The position of a source that has advanced since is left out, and is searched for in
+ * the messages. */
 static void put_facts(void *ctx, uint64_t last, struct byte_buf *out)
 {
     const struct stream *s = ctx;

@@ -14,17 +14,18 @@ struct net_loop;
 struct tier;
 struct tier_service;
 
-/* Call it before stream_open. It replaces *store if the stream has a tier, and closes the store after a
- * failure. The directory of a file stream must outlive the stream. */
+/* Opens the stream's tier, if it has one, and then replaces `*store` by the tier's store. Closes the store
+ * after a failure. Call it before stream_open. The directory of a file stream must outlive the stream. */
 enum store_rc stream_tier_open(struct stream *, struct tier_service *, struct net_loop *, const char *dir,
                                struct store **store);
 /* Returns the stream's tier, or NULL. The stream may be NULL. */
 struct tier *stream_tier(const struct stream *);
-/* Returns NULL, or the tier's present trouble as the end of a sentence about the stream. */
+/* Returns NULL, or a description of the tier's current problem that completes a sentence about the stream. */
 const char *stream_tier_trouble(const struct stream *);
 
-/* These return true if a client's purge or delete can be proposed or carried out now. The first may rewrite
- * the request. Otherwise they call `again`, at once or later, for another attempt or with a failure. */
+/* These return true if a client's purge or delete can be proposed or carried out now. stream_prepare_purge
+ * may rewrite the request. Otherwise they call `again`, at once or later, for another attempt or with a
+ * failure. */
 bool stream_prepare_purge(struct stream *, slice filter, uint64_t *below, uint64_t *keep,
                           stream_done_fn again, void *ctx);
 bool stream_prepare_remove(struct stream *, uint64_t seq, stream_done_fn again, void *ctx);

@@ -1,4 +1,4 @@
-/* An MQTT connection: packets in, and its end. */
+/* An MQTT connection: parses and dispatches its packets, checks its keep-alive, and handles its close. */
 
 #include "mqtt/connection/connection_private.h"
 #include "websocket/upgrade.h"
@@ -9,7 +9,8 @@
 #include <stdlib.h>
 
 #define CONNECT_MAX (512u << 10) /* bounds the memory of a connection that has not logged in */
-#define TOPIC_ROOM  65560        /* of a PUBLISH beside its payload */
+/* Bytes that a PUBLISH may have in addition to its payload, for the topic and the header. */
+#define TOPIC_ROOM 65560
 
 /* ---- packets ---- */
 
@@ -30,7 +31,8 @@ static void on_error(struct client *c, const struct codec_mqtt_event *ev, slice 
         mqtt_trace_fault(c, ev->fault.type, text);
     struct mqtt *m = mqtt_of(c);
     if (!m->parser.connected && reason != MQTT_BAD_VERSION)
-        m->parser.version = ev->version; /* as far as it was read: then it knows what to be told */
+        /* The version is known as far as the CONNECT was parsed, and selects the format of the refusal. */
+        m->parser.version = ev->version;
     if (!m->greeted && ev->error.kind != CODEC_MQTT_NOT_CONNECT)
         mqtt_send_connack(c, false, (uint8_t)reason);
     mqtt_fail_for(c, (uint8_t)reason, "%s", text);
@@ -77,7 +79,8 @@ static void on_packet(struct client *c, const struct codec_mqtt_event *ev)
     case CODEC_MQTT_CONNECT:
         mqtt_on_connect(c, &ev->connect);
         if (client_tracing(c))
-            mqtt_trace_in(c, ev); /* now that its label has the client id */
+            /* CONNECT is traced afterwards, when the connection's log label has the client ID. */
+            mqtt_trace_in(c, ev);
         break;
     case CODEC_MQTT_PUBLISH:
         mqtt_on_publish(c, &ev->publish);
@@ -114,7 +117,8 @@ static void on_packet(struct client *c, const struct codec_mqtt_event *ev)
     }
 }
 
-/* A PUBLISH is taken when all of it is there. */
+/* Returns true if `in` begins with an incomplete PUBLISH. A PUBLISH is only handled when all of it has
+ * arrived. */
 static bool is_partial_publish(slice in)
 {
     size_t len = 0;
@@ -127,7 +131,7 @@ static bool is_partial_publish(slice in)
         if ((in.ptr[i] & 0x80) == 0)
             return in.len < i + 1 + len;
     }
-    return false; /* the parser says what is wrong */
+    return false; /* The length is malformed, which the parser reports. */
 }
 
 /* An OIDC token does not count toward max_payload. A will is checked against that limit by itself. */
@@ -148,10 +152,11 @@ static size_t on_bytes(struct client *c, slice all)
     while (!c->conn.closing && c->conn.parked == 0 && in.len > 0 && mqtt_batch_admits(c, in.ptr[0]) &&
            !delivery_yields(client_delivery(c), &c->conn, in)) {
         struct codec_mqtt_event ev;
+        /* This is the limit that CONNACK announces to an MQTT 5 client. */
         m->parser.max_packet = m->parser.connected && !mqtt_is_v5(c) &&
                                        client_max_payload(c) < CODEC_MQTT_LENGTH_MAX - TOPIC_ROOM
                                    ? client_max_payload(c) + TOPIC_ROOM
-                                   : client_max_payload(c); /* as CONNACK has told MQTT 5 */
+                                   : client_max_payload(c);
         if (!m->parser.connected)
             m->parser.max_packet = connect_limit(c);
         slice before = in;
@@ -165,7 +170,7 @@ static size_t on_bytes(struct client *c, slice all)
             (is_partial_publish(before) || mqtt_wait_for_subscribers(c, &ev.publish) ||
              mqtt_wait_for_stored(c, &ev.publish) ||
              !client_within_rate(c, (uint32_t)(ev.publish.properties.len + ev.publish.size)))) {
-            m->parser = parser; /* it is read again from its beginning */
+            m->parser = parser; /* The packet is parsed again later, from its beginning. */
             in = before;
             break;
         }
@@ -179,7 +184,7 @@ static size_t on_bytes(struct client *c, slice all)
     return (size_t)(in.ptr - all.ptr);
 }
 
-/* ---- signs of life ---- */
+/* ---- keep-alive ---- */
 
 static void on_keep_alive(void *ctx)
 {
@@ -194,7 +199,7 @@ static void on_keep_alive(void *ctx)
     net_arm(c->conn.loop, &c->ping_timer, due, on_keep_alive, c);
 }
 
-/* ---- as a client ---- */
+/* ---- callbacks of struct client ---- */
 
 static void on_let_in(struct client *c)
 {
@@ -211,8 +216,10 @@ static void on_let_in(struct client *c)
 
 static void on_refused(struct client *c)
 {
-    mqtt_free_will(c);                          /* a user that was removed publishes nothing more */
-    if (!mqtt_is_v5(c) || !mqtt_of(c)->greeted) /* DISCONNECT says it else */
+    /* The will of a user who is no longer authorized is not published. */
+    mqtt_free_will(c);
+    /* An MQTT 5 client that has had its CONNACK gets a DISCONNECT instead. */
+    if (!mqtt_is_v5(c) || !mqtt_of(c)->greeted)
         mqtt_send_connack(c, false, MQTT_NOT_AUTHORIZED);
     client_log(c, LOG_ERR, "unable to connect: authentication error");
 }
@@ -241,7 +248,8 @@ static enum mqtt_reason reason_for(enum close_reason why)
     }
 }
 
-/* MQTT 5 is told why it ends, and where to go. */
+/* Sends DISCONNECT with the reason to an MQTT 5 client. At shutdown it also names the server to use
+ * instead. */
 static void last_words(struct client *c, enum close_reason why)
 {
     const struct mqtt *m = mqtt_of(c);

@@ -1,4 +1,6 @@
-/* connection_private.h: the steps of a connection's login. core.h has the rules for threads and errors. */
+/* connection_private.h: the steps of a connection's login. core.h has the rules for threads and errors.
+ *
+ * Tests: tests/scenarios/mqtt/, test_mqtt_cases, test_mqtt_reload */
 #ifndef MQTT_CONNECTION_CONNECTION_PRIVATE_H
 #define MQTT_CONNECTION_CONNECTION_PRIVATE_H
 

@@ -1,18 +1,18 @@
-/* Enhanced authentication of MQTT 5, as what the server has anyway: a key that signs a nonce.
+/* MQTT 5 enhanced authentication, mapped to the NKey login of NATS, in which the client signs a nonce.
  *
- *     client  CONNECT  method "nkey", data: the user's public key or token
+ *     client  CONNECT  method "nkey", data: the user's public key or JWT
  *     server  AUTH 18  method "nkey", data: a nonce
  *     client  AUTH 18  method "nkey", data: the nonce's signature, as CONNECT of NATS has it in `sig`
  *
- * Who came in so may do it again with AUTH 19 in place of CONNECT, say with a token that lives longer, and is
- * told by AUTH 0 that all is well. Meanwhile it goes on as who it was. */
+ * Such a client may reauthenticate with AUTH 19 in place of CONNECT, for example with a JWT that expires
+ * later. AUTH 0 confirms the success. Until then the client keeps its previous identity. */
 
 #include "mqtt/connection/connection_private.h"
 #include <stdlib.h>
 
-/* What CONNECT said, until the proof is here. */
+/* The options of a CONNECT, kept until the client has sent its signature. */
 struct mqtt_auth_exchange {
-    struct codec_connect said; /* its texts stand in `bytes` */
+    struct codec_connect said; /* Its strings point into `bytes`. */
     uint8_t bytes[];
 };
 
@@ -24,7 +24,7 @@ static slice copy(uint8_t **at, slice text)
     return slice_make(to, text.len);
 }
 
-/* `who` is a public key or a token. */
+/* Allocates an exchange with a copy of the options, or returns NULL. `who` is a public key or a JWT. */
 static struct mqtt_auth_exchange *new_proof(const struct codec_connect *said, slice who)
 {
     struct mqtt_auth_exchange *p = malloc(sizeof *p + said->name.len + who.len);
@@ -58,7 +58,7 @@ static void send_auth(struct client *c, uint8_t reason, slice text)
     mqtt_send(c, packet, codec_mqtt_encode(&ev, packet, sizeof packet));
 }
 
-/* For the signature of a nonce, by the key or the token's owner that the properties name. */
+/* Sends the nonce, which the client must sign with the key or JWT that the properties name. */
 static void ask(struct client *c, slice properties, const struct codec_connect *said)
 {
     struct mqtt *m = mqtt_of(c);
@@ -87,7 +87,8 @@ bool mqtt_auth_begin(struct client *c, const struct codec_mqtt_connect *p, const
     return true;
 }
 
-/* Whoever is connected starts with what it said before. */
+/* Starts a reauthentication with the options of the previous login. Returns false if the packet is no valid
+ * request for one. */
 static bool begin_again(struct client *c, const struct codec_mqtt_reason *p)
 {
     const struct mqtt *m = mqtt_of(c);

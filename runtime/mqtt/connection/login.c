@@ -1,4 +1,4 @@
-/* CONNECT, and which session it leads to. */
+/* Handles CONNECT, and opens or takes over the client's session. */
 #include "mqtt/upkeep/reaper.h"
 #include "mqtt/retained/retained.h"
 #include "mqtt/connection/connection_private.h"
@@ -9,7 +9,7 @@
 
 #define RETAINED_POLL (NS_PER_SECOND / 200)
 
-enum { LOGIN_TRIES = 8 }; /* when another login takes the record at the same time */
+enum { LOGIN_TRIES = 8 }; /* Attempts of a login that competes with another login for the session record. */
 
 /* ---- the packet ---- */
 
@@ -19,7 +19,7 @@ static void refuse_now(struct client *c, enum mqtt_reason reason, const char *wh
     mqtt_fail(c, "%s", why);
 }
 
-/* false: it was refused. */
+/* Copies the will of a CONNECT to the connection. Returns false if it has refused the client. */
 static bool take_will(struct client *c, const struct codec_mqtt_connect *p)
 {
     struct mqtt *m = mqtt_of(c);
@@ -46,7 +46,7 @@ static bool take_will(struct client *c, const struct codec_mqtt_connect *p)
     return true;
 }
 
-/* What MQTT 5 says of the session and of the client's limits. */
+/* Reads the session expiry and the client's limits from the MQTT 5 properties of a CONNECT. */
 static void take_properties(struct mqtt *m, const struct codec_mqtt_connect *p)
 {
     struct codec_mqtt_property q;
@@ -90,7 +90,8 @@ void mqtt_on_connect(struct client *c, const struct codec_mqtt_connect *p)
     said.headers = true;
     said.name = id;
     said.user = p->user_name;
-    said.pass = said.auth_token = said.jwt = p->password; /* which of them it is the server's mode decides */
+    /* The server's authentication mode decides whether it is a password, a token or a JWT. */
+    said.pass = said.auth_token = said.jwt = p->password;
     if (!mqtt_auth_begin(c, p, &said))
         client_login(c, &said);
 }
@@ -146,9 +147,11 @@ static void greet(struct mqtt_session *s)
     mqtt_send_connack(c, s->present, MQTT_OK);
     mqtt_of(c)->greeted = s->active = true;
     client_log(c, LOG_DBG, "Client connected");
-    mqtt_of(c)->stored_at = s->took_over ? s->loop->now : 0; /* the will of the last connection */
+    /* The previous connection's will may just have been stored. */
+    mqtt_of(c)->stored_at = s->took_over ? s->loop->now : 0;
     mqtt_of(c)->receiver = s->queued ? mqtt_session_ref(s) : NULL;
-    resume_filters(s); /* It authorizes them again: there may have been a reload. */
+    /* This authorizes the filters again, because a reload may have changed the permissions. */
+    resume_filters(s);
     mqtt_reader_authorize(s);
     mqtt_filters_want(s);
     mqtt_each_feed(s, mqtt_feed_sync);
@@ -197,7 +200,7 @@ static void retry_login(struct mqtt_session *s, mqtt_step *from)
 
 static void convert(struct mqtt_session *s)
 {
-    if (!s->bound) { /* another server was faster */
+    if (!s->bound) { /* Another server has saved the record first. */
         mqtt_session_unload(s);
         s->requested_handover = false;
         retry_login(s, load_record);
@@ -259,7 +262,8 @@ static void take_record(struct mqtt_session *s)
         mqtt_session_empty(s);
         s->present = false;
     }
-    /* The end of a session ends its will's delay. Any other will is void, since the client is back. */
+    /* If the old session ends here, its delayed will is published at once. Any other will is discarded,
+     * because the client has reconnected. */
     if (s->present || s->lifecycle.will_due == 0) {
         mqtt_will_free(s->will);
         s->will = NULL;

@@ -1,7 +1,8 @@
 #include "mqtt/core/clock.h"
 
-#define TICK       (MQTT_HANDOVER_TIMEOUT / 4)
-#define TICK_SLACK (MQTT_HANDOVER_TIMEOUT / 2) /* A later tick means that the process has stood still. */
+#define TICK (MQTT_HANDOVER_TIMEOUT / 4)
+/* A tick that is later by more than this means that the process was paused. */
+#define TICK_SLACK (MQTT_HANDOVER_TIMEOUT / 2)
 #define TICK_ALONE (2 * NS_PER_SECOND)
 #define STEP_MIN   NS_PER_SECOND
 
@@ -10,7 +11,8 @@ static struct net_loop *loop_of(const struct mqtt_host *h)
     return &h->clients->loops->loops[0];
 }
 
-/* The monotonic clock is read before and after the wall clock, so that a pause in between is no step. */
+/* Logs a forward step of the wall clock. The monotonic clock is read before and after the wall clock, so that
+ * a pause in between is not mistaken for a step. */
 static void look_for_step(struct mqtt_host *h, bool is_first)
 {
     struct mqtt_clock *c = &h->clock;
@@ -70,6 +72,7 @@ void mqtt_clock_stop(struct mqtt_host *h)
 
 bool mqtt_has_stood_still(const struct mqtt_host *h, int64_t since, int64_t now)
 {
-    int64_t late_from = h->clock.late_from; /* The tick writes it after `late_at`. */
+    /* The tick writes `late_from` after `late_at`, so they are read in the opposite order. */
+    int64_t late_from = h->clock.late_from;
     return (late_from != 0 && now > late_from) || h->clock.late_at > since;
 }

@@ -1,4 +1,4 @@
-/* clock.h: notices when the process has stood still, and logs when the wall clock has stepped forward.
+/* clock.h: notices when the process has been paused, and logs when the wall clock has stepped forward.
  *
  * Owner thread: the first loop, unless a function is marked. The state is part of the host, and starts as
  * zero. Nothing here can fail. */
@@ -7,15 +7,16 @@
 
 #include "mqtt/core/core.h"
 
-/* For how long a server waits for the handover of a session. A shorter pause therefore loses none. */
+/* How long a server waits for another to hand over a session. A shorter pause of the process therefore loses
+ * no session. */
 #define MQTT_HANDOVER_TIMEOUT NS_PER_SECOND
 
 /* Starts to watch the clocks, unless that has been done. */
 void mqtt_clock_start(struct mqtt_host *h);
 void mqtt_clock_stop(struct mqtt_host *h);
-/* [any] Returns whether the process has stood still between `since` and `now`, which are monotonic. It
- * notices every pause of MQTT_HANDOVER_TIMEOUT, and some shorter ones. A server that is alone notices none.
- */
+/* [any] Returns whether the process has been paused between `since` and `now`, which are monotonic. It
+ * notices every pause of MQTT_HANDOVER_TIMEOUT, and some shorter ones. A server that is alone notices
+ * none. */
 bool mqtt_has_stood_still(const struct mqtt_host *h, int64_t since, int64_t now);
 
 #endif

@@ -1,4 +1,4 @@
-/* What every part needs of the host and of an account. */
+/* Helpers for the host and its accounts that all parts of the MQTT server use. */
 #include "mqtt/core/core.h"
 
 #include "store/format/hash.h"

@@ -10,7 +10,9 @@
  * The state of an account is shared by all loops, under short locks that are never held together.
  *
  * Errors: a function that handles a packet closes the connection on a protocol error or allocation
- * failure. */
+ * failure.
+ *
+ * Tests: tests/cases/mqtt/, tests/scenarios/mqtt/, test_mqtt_sim */
 #ifndef MQTT_CORE_CORE_H
 #define MQTT_CORE_CORE_H
 
@@ -28,7 +30,7 @@
 enum {
     MQTT_HASH = 8,   /* characters of a hash */
     MQTT_TOKEN = 22, /* characters of a unique token */
-    MQTT_NAME = 64,  /* bytes of a buffer for a name that is made of those */
+    MQTT_NAME = 64,  /* Bytes of a buffer for a name that is built from hashes and tokens. */
     /* Bytes of a buffer for the subject of a session's record, and for a request that has it in JSON. */
     MQTT_RECORD_SUBJECT = MQTT_DOMAIN_MAX + 3 * MQTT_NAME,
     MQTT_RECORD_GET = 6 * MQTT_RECORD_SUBJECT,
@@ -36,7 +38,7 @@ enum {
     MQTT_REFERENCE_MAX = 1024, /* bytes of a server reference */
 };
 
-#define MQTT_AUTH_METHOD "nkey" /* of enhanced authentication */
+#define MQTT_AUTH_METHOD "nkey" /* The name of the enhanced authentication method. */
 
 /* The error codes of the JetStream API that need more than an enum mqtt_outcome. */
 enum { MQTT_JS_NO_STREAM = 10059, MQTT_JS_PENDING_LIMIT = 10121 };
@@ -47,14 +49,13 @@ enum mqtt_outcome {
     MQTT_ABSENT,   /* There is no such message, consumer or queue. */
     MQTT_CONFLICT, /* Another write came first. */
     MQTT_FULL,     /* A limit or the disk leaves no room. */
-    MQTT_PASSING,  /* There was no reply, or an error that can end by itself. The request may have taken
-                      effect. */
+    MQTT_PASSING,  /* There was no reply, or a transient error. The request may have taken effect. */
     MQTT_REFUSED,  /* Any other error. */
 };
 
 /* The flags of struct sub for DELIVERY_MQTT, besides CLIENT_SUB_FILTERED. */
 #define MQTT_SUB_STORED   0x20 /* stored messages arrive through a consumer, not through this sub */
-#define MQTT_SUB_RESERVED 0x40 /* it does not match topics that begin with "$" */
+#define MQTT_SUB_RESERVED 0x40 /* The filter does not match topics that begin with "$". */
 
 /* The MQTT 5 options of a subscription, packed into sub.max: its identifier (0: none) and two flags. */
 #define MQTT_OPTIONS_ID   0x0fffffffu
@@ -85,11 +86,12 @@ struct mqtt_request {
     /* Above 0: the request is a probe. It is sent once, without admission, and fails after so many ns or at
      * once without responders. */
     int64_t timeout;
-    int64_t retry_timeout; /* any other is repeated for js_api_timeout, or for so many ns if that is less; 0:
-                         no less */
-    /* If not NULL, this holds the pending request for mqtt_cancel, and NULL from its callback on. A request
-     * with a handle and no timeout is repeated and ended by its caller alone, who repeats it by sending it
-     * again. */
+    /* A request that is no probe is retried for js_api_timeout, or for this many ns if that is shorter and
+     * not 0. */
+    int64_t retry_timeout;
+    /* If not NULL, `*handle` holds the pending request for mqtt_cancel, and is NULL from the callback on. A
+     * request with a handle and no timeout is neither retried nor timed out automatically: the caller retries
+     * it by sending it again. */
     struct mqtt_pending_request **handle;
     bool unwatched; /* "SP": the record needs nothing from the reapers of other servers */
 };
@@ -108,35 +110,36 @@ struct mqtt_reply {
 typedef void mqtt_reply_fn(void *ctx, const struct mqtt_reply *r);
 
 /* Admission control. Each loop has a limited number of an account's requests open; the others wait in their
- * order. A waiting request times out only if JetStream has replied to none of the lane for js_api_timeout. */
+ * order. A waiting request times out only if JetStream has replied to no request of its lane for
+ * js_api_timeout. */
 enum { MQTT_LANE_API, MQTT_LANE_WRITES, MQTT_LANES };
 struct mqtt_lane {
-    struct mqtt_pending_request *first, *last; /* that wait */
-    size_t open;                               /* the sum of the weights of those that were sent */
+    struct mqtt_pending_request *first, *last; /* The queue of requests that wait for admission. */
+    size_t open;                               /* The sum of the weights of the requests in flight. */
     int64_t replied_at;
 };
 
 /* [loop] Returns whether messages wait for admission to the streams. */
 bool mqtt_writes_wait(const struct mqtt_account *a, const struct net_loop *l);
-/* [loop] Calls `fn` like that of a request without a reply, after `delay` ns or when the loop stops. Returns
+/* [loop] Calls `fn`, as for a request that got no reply, after `delay` ns or when the loop stops. Returns
  * false like mqtt_send_request. `handle` may be NULL. */
 bool mqtt_pause(struct mqtt_account *a, struct net_loop *l, int64_t delay, mqtt_reply_fn *fn, void *ctx,
                 struct mqtt_pending_request **handle);
-/* [loop] Sends a request, and repeats it after passing failures. The callback runs exactly once on this loop,
- * never before this function returns, and `ctx` must live until then. Returns false, without sending or
+/* [loop] Sends a request, and repeats it after transient failures. The callback runs exactly once on this
+ * loop, never before this function returns, and `ctx` must live until then. Returns false, without sending or
  * calling back, on allocation failure or after the loop has stopped. */
 bool mqtt_send_request(struct mqtt_account *a, struct net_loop *l, const struct mqtt_request *q,
                        mqtt_reply_fn *answer, void *ctx);
-/* [loop] Like mqtt_send_request for a message that the caller sends, once. Returns its reply subject, which
- * is valid until the callback, or an empty one instead of false. If the subject `is_public`, only a PubAck
- * counts as a reply. */
+/* [loop] Like mqtt_send_request, for a message that the caller itself sends, without retries. Returns the
+ * reply subject to use, which is valid until the callback, or an empty slice on failure. With `is_public`,
+ * only a PubAck counts as a reply. */
 slice mqtt_expect_reply(struct mqtt_account *a, struct net_loop *l, bool is_public, mqtt_reply_fn *fn,
                         void *ctx);
 /* [its loop] Ends a request without its callback. Does nothing if *handle is NULL. */
 void mqtt_cancel(struct mqtt_pending_request **handle);
 /* Returns when the request's lane last made progress, if it still waits for admission; otherwise 0. */
 int64_t mqtt_admission_progress(const struct mqtt_pending_request *call);
-/* Returns the pause before the next look at something that has been awaited for so long. */
+/* Returns the delay before the next poll of a condition that has been awaited for `waited` ns. */
 static inline int64_t mqtt_backoff(int64_t waited)
 {
     return waited > NS_PER_SECOND ? NS_PER_SECOND / 4 : waited / 4 + NS_PER_SECOND / 1000;
@@ -162,7 +165,7 @@ bool mqtt_info_is_leaderless(slice info);
 bool mqtt_reply_is_unwatched(slice subject);
 /* [loop] Fails the loop's pending requests, and refuses further ones. */
 void mqtt_requests_end(struct mqtt_host *h, struct net_loop *l);
-/* [any loop] Takes a message of the account's `replies`. */
+/* [any loop] Handles a message that is delivered to the account's `replies` service. */
 enum delivery_verdict mqtt_take_reply(struct mqtt_account *a, struct origin *from, struct message *m);
 /* [loop of `r`] Subscribes `replies`, whose `take` the caller has set. Returns false on allocation failure.
  */
@@ -202,7 +205,7 @@ struct mqtt_js_response {
     struct codec_json_ints positions;
     bool has_delivered, has_ack_floor, has_state;
     bool did_create, success;
-    bool incomplete; /* of a ping: queues may be missing */
+    bool incomplete; /* In the reply to a ping: some queues may be missing. */
     slice domain;
     struct mqtt_js_config {
         int64_t replicas;
@@ -223,8 +226,9 @@ bool mqtt_response_has(struct mqtt_js_response *a, bool there);
 /* Returns whether the error proves that the stream does not exist. In a cluster, a server that has just
  * started gives the same error for streams that it has not recovered yet. */
 bool mqtt_stream_is_gone(const struct mqtt_account *a, const struct mqtt_js_response *answer);
-/* Returns whether another attempt is worthwhile after this response, when the trouble has lasted for so long.
- * `full_until` starts at 0. It times a full store from its first refusal, which may follow an election. */
+/* Returns whether another attempt is worthwhile after this response, when the failures have lasted for
+ * `lasted` ns. `*full_until` must start at 0. It holds the deadline for a full store, counted from the first
+ * such refusal, which may follow an election. */
 bool mqtt_is_worth_retrying(const struct mqtt_account *a, const struct mqtt_js_response *answer,
                             int64_t lasted, int64_t *full_until);
 /* A response for a failure on this server. */
@@ -257,11 +261,13 @@ void mqtt_wake(struct mqtt_waiter *w);
 struct mqtt_link {
     struct delivery_service service; /* receives the deliveries */
     struct sub *sub;
-    _Atomic uint64_t address;  /* the eight characters that end it; 0: the stream has offered no queues */
-    _Atomic uint64_t id;       /* under which all sessions here are known to have opened their queues */
-    atomic_uint readers;       /* sessions that have a ticket */
+    /* The last eight characters of the queues' address, or 0 if the stream has offered no queues. */
+    _Atomic uint64_t address;
+    /* The link ID under which all sessions on this server are known to have opened their queues. */
+    _Atomic uint64_t id;
+    atomic_uint readers;       /* The number of sessions that hold a ticket for their queue. */
     atomic_bool in_doubt;      /* a request got no reply, so the address is to be looked up again */
-    int64_t lookup_at;         /* [first loop] */
+    int64_t lookup_at;         /* [first loop] The earliest time of the next lookup of the address. */
     _Atomic uint32_t store;    /* for struct queue_order; 0: the leader keeps no order */
     _Atomic uint64_t restored; /* the link id under which no queue is left to restore; 0: none */
     atomic_bool restoring;
@@ -270,15 +276,16 @@ struct mqtt_link {
 
 /* The MQTT state of one account. It is created on first use and lives as long as the host. */
 struct mqtt_account {
-    struct delivery_service replies;  /* first; receives replies and the requests of other servers */
+    /* Must be the first member. Receives replies, and the requests of other servers. */
+    struct delivery_service replies;
     struct delivery_service takeover; /* receives the acks of session records that other servers store */
-    struct sub *reply_sub;            /* the subscription of the first member */
+    struct sub *reply_sub;            /* The subscription of `replies`. */
     struct mqtt_migration *migration; /* the migration of old sessions in progress, or NULL */
     struct origin_client who;         /* the client that JetStream sees as the requestor */
     int64_t since;                    /* that client's start time, in ns of Unix time */
     struct mqtt_account *next;
     struct mqtt_host *host;
-    struct account *account; /* a reference */
+    struct account *account; /* A counted reference to the NATS account. */
     pthread_mutex_t lock;
     enum mqtt_account_state state;
     struct mqtt_building {
@@ -286,7 +293,7 @@ struct mqtt_account {
         size_t at;
         int64_t replicas;
         bool creating;
-        bool is_passive;        /* no login has asked for it, so it creates no stream */
+        bool is_passive;        /* The account is being opened without a login, so no stream is created. */
         uint64_t retained_end;  /* the last sequence of $MQTT_rmsgs */
     } building;                 /* the progress of the loop that creates the streams */
     char error[MQTT_ERROR_MAX]; /* why the last attempt failed */
@@ -296,10 +303,12 @@ struct mqtt_account {
     struct mqtt_reaper *reaper;     /* reaper.h */
     struct mqtt_link link;
     struct mqtt_sync *sync;   /* sync.h; NULL without leaf connections */
-    struct mqtt_relay *relay; /* [first loop] relay.h; NULL likewise */
+    struct mqtt_relay *relay; /* [first loop] See relay.h. NULL without leaf connections. */
     atomic_bool was_ready, has_logins;
-    int64_t open_at, open_pause; /* [first loop] of the next attempt to open it without a login */
-    bool sweeping;               /* [first loop] orphans.c */
+    /* [first loop] The time of the next attempt to open the account without a login, and the pause between
+     * attempts. */
+    int64_t open_at, open_pause;
+    bool sweeping; /* [first loop] The sweep of orphans.c is running. */
     /* What replies have shown of the account's streams: the hash of their domain (0: not known), and
      * whether they are reached over a leaf link. */
     _Atomic uint64_t store_domain;
@@ -331,18 +340,19 @@ struct mqtt_request_table {
 
 struct mqtt_reaper;
 
-/* All that the parts report upward. host.c connects them to their receivers. */
+/* The callbacks through which the lower parts of the MQTT server notify the higher ones. host.c sets them. */
 struct mqtt_events {
     /* From session/: [its loop] The session is saved or deleted, and is finished next. */
     void (*session_ended)(struct mqtt_session *);
     /* [any] Another server has saved the record with this hash. `is_watched` is false if the record needs
      * nothing from this server. */
     void (*record_saved_elsewhere)(struct mqtt_reaper *, slice hash, bool is_watched);
-    /* From retained/: [within a delivery] A value of another domain has arrived for this subscription, which
-     * has asked for it if it `is_fetched`. */
+    /* From retained/: [within a delivery] A retained value of another domain has arrived for this
+     * subscription. `is_fetched` is true if the subscription has requested it. */
     void (*value_arrived)(struct delivery *, struct origin *, struct sub *, struct message *,
                           bool is_fetched);
-    /* [first loop] The list of the filters in use has been renewed, so the sessions have to repeat theirs. */
+    /* [first loop] The list of the filters in use has been reset, so the sessions must register their filters
+     * again. */
     void (*wants_renewed)(struct mqtt_account *);
     /* [first loop] The account has its own streams, and exchanges messages with other domains. */
     void (*serves_other_domains)(struct mqtt_account *, struct net_loop *);
@@ -368,26 +378,28 @@ struct mqtt_host {
     atomic_uint open_sessions;
     atomic_size_t retained_bytes;    /* of the payloads in the indexes of all accounts */
     _Atomic uint64_t declined;       /* see mqtt_note_declined */
-    _Atomic int64_t log_declined_at; /* no line reports that before this time */
+    _Atomic int64_t log_declined_at; /* The earliest time at which `declined` is logged again. */
     struct net_timer discovery;      /* [first loop] */
-    size_t discovered;               /* the index of the next account that it looks at */
+    size_t discovered;               /* The index of the next account that the `discovery` timer checks. */
     struct mqtt_waiter prepare;      /* of mqtt_host_prepare */
     struct mqtt_clock {
         struct net_timer timer;
-        int64_t offset; /* of the wall clock from the monotonic one at the last tick, at most */
-        /* When the next tick counts as late, or 0; and when one last was. */
+        int64_t offset; /* An upper bound of the wall clock minus the monotonic clock at the last tick. */
+        /* `late_from` is the time from which the next tick counts as late, or 0. `late_at` is the time of the
+         * last late tick. */
         _Atomic int64_t late_from, late_at;
-        _Atomic int64_t ahead;  /* of the wall clock from the cluster's time, when that was last known */
+        /* How far the wall clock was ahead of the cluster's time when that was last known. */
+        _Atomic int64_t ahead;
     } clock;                    /* clock.h */
     atomic_bool has_progressed; /* JetStream has served a closing session since the last poll of `end` */
     struct mqtt_ending {
         struct net_timer timer;
         struct net_loop *loop;
         int64_t checked_at, idle; /* the last poll, and the time without progress until then */
-        unsigned open;            /* sessions and waiting wills at the last progress */
+        unsigned open;            /* The number of sessions and waiting wills at the last progress. */
         void (*done)(void *ctx);
         void *ctx;
-    } end; /* of mqtt_host_end */
+    } end; /* The state of mqtt_host_end. */
 };
 /* [any] Returns whether the stream has offered queues. */
 static inline bool mqtt_link_is_known(const struct mqtt_account *a)
@@ -400,7 +412,7 @@ static inline bool mqtt_uses_queues(const struct mqtt_account *a)
     return !a->host->uses_consumers && mqtt_link_is_known(a);
 }
 /* [any] Returns the Unix time in ns by which sessions, wills and messages expire. In a cluster that is the
- * time of most servers, so that one wrong clock ends nothing. */
+ * time on which a majority of servers agree, so that one wrong clock expires nothing. */
 static inline int64_t mqtt_wall_ns(const struct mqtt_host *h)
 {
     return env_wall_ns(h->clients->env) - atomic_load_explicit(&h->clock.ahead, memory_order_relaxed);
@@ -429,8 +441,8 @@ struct mqtt_will {
     bool retain;
     bool lost;      /* a subject mapping dropped it */
     uint32_t delay; /* the will delay in seconds */
-    /* The login sets these three. */
-    bool configured; /* its user is one of the configuration */
+    /* The login sets `configured`, `user` and `login`. */
+    bool configured; /* The will's user is defined in the configuration. */
     char *user;
     slice login; /* client/login_record.h */
     slice subject, payload, properties;
@@ -446,18 +458,19 @@ struct mqtt_ack {
     uint64_t staged;              /* the staged message to delete last; 0: none */
     uint8_t type;                 /* enum codec_mqtt_type */
     uint16_t id;
-    uint8_t reason;               /* for MQTT 5 */
-    uint8_t waits;                /* the number of outstanding replies */
-    bool dropped;                 /* the connection has closed, so the last reply frees it */
-    bool is_loaded;               /* for PUBCOMP: `loaded` has the response */
-    bool staged_here;             /* for PUBCOMP: this connection has sent the PUBREC */
-    uint8_t conflicts;            /* for PUBREC: how often its packet id was found in use */
-    struct mqtt_message *staging; /* for PUBREC: the write, for the case that the packet id is in use */
-    /* For PUBCOMP: the next one that has yet to be released, and the staged message once it has been loaded.
-     */
+    uint8_t reason;    /* for MQTT 5 */
+    uint8_t waits;     /* the number of outstanding replies */
+    bool dropped;      /* the connection has closed, so the last reply frees it */
+    bool is_loaded;    /* for PUBCOMP: `loaded` has the response */
+    bool staged_here;  /* for PUBCOMP: this connection has sent the PUBREC */
+    uint8_t conflicts; /* for PUBREC: how often its packet id was found in use */
+    /* For PUBREC: the message to stage, kept for a retry in case the packet ID is in use. */
+    struct mqtt_message *staging;
+    /* For PUBCOMP: the next ack whose message has yet to be released, and the staged message once it has been
+     * loaded. */
     struct mqtt_ack *next_release;
     struct mqtt_js_response *loaded;
-    struct permissions *permissions; /* for a dropped PUBCOMP: a reference to those of the connection */
+    struct permissions *permissions; /* For a dropped PUBCOMP: a reference to the connection's permissions. */
 };
 
 /* The MQTT state of one connection; the client owns it. */
@@ -469,9 +482,11 @@ struct mqtt {
     /* A reference to the session, for publishers on any loop. It is set before the first subscription, and
      * stays NULL if the session has consumers. */
     struct mqtt_session *receiver;
-    struct mqtt_crossing *crossing; /* crossing.h; changed under the outbox's lock. NULL: no look is due */
+    /* See crossing.h. It is changed under the outbox's lock, and is NULL if no check is due. */
+    struct mqtt_crossing *crossing;
     struct mqtt_will *will;
-    int64_t stored_at;  /* when a message of it was last stored, if no flush has followed; otherwise 0 */
+    /* When a message of this connection was last stored, if no flush has followed; otherwise 0. */
+    int64_t stored_at;
     int64_t keep_alive; /* the longest silence that is allowed, in ns; 0: any */
     struct mqtt_ack *acks, **acks_end;
     struct {
@@ -493,13 +508,15 @@ struct mqtt {
     /* When this publisher began to wait for such a SUBSCRIBE (0: it is not waiting), and when it may wait
      * again. */
     int64_t waits_since, may_wait_at;
-    /* When its last wait for a flush began, and when it will have run for as long as it has waited. */
+    /* When this publisher's last wait for a flush began, and the time at which it will have run for as long
+     * as it has waited. */
     int64_t flush_began, flushes_repaid_at;
-    uint8_t *staged;   /* a bit for each QoS 2 packet id that was staged and not released; NULL: none yet */
-    bool bridge;       /* a mosquitto bridge: all its filters are "no local" and "retain as published" */
-    bool flushing;     /* parked by mqtt_wait_for_stored */
-    bool hurried;      /* it is being taken over, so its packets wait for nothing more */
-    bool store_failed; /* a message could not be stored, so no later one may be */
+    uint8_t *staged; /* a bit for each QoS 2 packet id that was staged and not released; NULL: none yet */
+    bool bridge;     /* a mosquitto bridge: all its filters are "no local" and "retain as published" */
+    bool flushing;   /* parked by mqtt_wait_for_stored */
+    /* The session is being taken over, so the connection's packets are handled without further waiting. */
+    bool hurried;
+    bool store_failed;           /* a message could not be stored, so no later one may be */
     atomic_bool awaits_retained; /* a SUBSCRIBE has yet to look up its retained messages */
     bool held_back;              /* parked because MQTT_ACK_WINDOW is exceeded */
     uint8_t reason;              /* the MQTT 5 reason of the close; 0: derived from the close reason */

@@ -9,7 +9,7 @@ void mqtt_send(struct client *c, const void *bytes, size_t len)
     net_conn_send(&c->conn, slice_make(bytes, len));
 }
 
-/* What a successful CONNACK says of the server and of the login. */
+/* Encodes the MQTT 5 properties of a successful CONNACK, and returns their length. */
 static size_t connack_properties(const struct client *c, uint8_t *out, size_t size)
 {
     const struct mqtt *m = mqtt_of(c);
@@ -80,7 +80,8 @@ void mqtt_fail(struct client *c, const char *fmt, ...)
     va_start(args, fmt);
     vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
-    bool plain = c->kind == CLIENT_MQTT; /* over WebSocket the Go server takes it for trouble with reading */
+    /* Over WebSocket, the Go server reports the failure as a read error. */
+    bool plain = c->kind == CLIENT_MQTT;
     client_log(c, LOG_ERR, "%s%s", plain ? "" : "read error: ", text);
     client_close(c, plain ? CLOSE_PROTOCOL : CLOSE_READ);
 }

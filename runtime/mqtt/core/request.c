@@ -1,8 +1,8 @@
-/* Requests to JetStream: admission, retries, and the way of a reply back to the loop that asked.
+/* Requests to JetStream: admission, retries, and the routing of each reply to the loop that sent the request.
  *
- * A request is repeated after an error that can pass, and after a silence. So each must
+ * A request is repeated after a transient error, and when no reply arrives. So each request must
  * be safe to repeat: it reads, names the sequence that it deletes or replaces, or creates something by its
- * name. Messages are none of these, and writer.c repeats them. */
+ * name. Writes of messages are not safe to repeat in that way, so writer.c retries them itself. */
 #include "mqtt/core/core.h"
 
 #include "base/container_of.h"
@@ -15,7 +15,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The weight that may be open: of API requests and records on each loop, and of messages on all loops. */
+/* Limits on the total weight of the requests in flight. API_OPEN_MAX applies to the API requests and session
+ * records of each loop, and WRITES_OPEN_MAX to the messages of all loops together. */
 enum { API_OPEN_MAX = 256, WRITES_OPEN_MAX = 8192, BYTES_PER_WEIGHT = 8192, CONSUMER_WEIGHT = 16 };
 
 #define SILENCE_PER_WEIGHT (NS_PER_SECOND / 20)
@@ -24,13 +25,17 @@ enum { API_OPEN_MAX = 256, WRITES_OPEN_MAX = 8192, BYTES_PER_WEIGHT = 8192, CONS
 #define REPLY_MAX          ((uint64_t)128 << 20)
 
 enum {
-    WRITES = 1,        /* it uses the lane of messages */
-    HEAVY = 2,         /* it weighs CONSUMER_WEIGHT */
-    SLOW = 4,          /* a silence means nothing before MQTT_BRIEFLY */
-    LAST_COUNTS = 8,   /* a late repeat would undo what follows it, so only the last attempt's reply counts */
-    NEEDS_STREAM = 16, /* its stream is known to exist, though a server that has just started denies that */
-    PIPELINED = 32,    /* the log does not name it */
-    PREFERS_LEADER = 64, /* in a brief request, a leaderless replica's reply counts only at the timeout */
+    WRITES = 1, /* The request uses MQTT_LANE_WRITES. */
+    HEAVY = 2,  /* The request has the weight CONSUMER_WEIGHT. */
+    SLOW = 4,   /* The request is not repeated for lack of a reply before MQTT_BRIEFLY. */
+    /* A late attempt would undo later requests, so only the reply to the last attempt counts. */
+    LAST_COUNTS = 8,
+    /* The request's stream is known to exist, although a server that has just started denies that. */
+    NEEDS_STREAM = 16,
+    PIPELINED = 32, /* The error text of a timeout does not name the request. */
+    /* With a short retry timeout, the reply of a replica without a leader counts only when that timeout
+     * ends. */
+    PREFERS_LEADER = 64,
 };
 
 static unsigned traits_of(const char *kind)
@@ -57,38 +62,42 @@ static unsigned traits_of(const char *kind)
 }
 
 struct mqtt_pending_request {
-    struct table_item link; /* first */
+    struct table_item link; /* Must be the first member. */
     uint64_t id;
     struct net_loop *loop;
     struct mqtt_account *account;
     mqtt_reply_fn *answer;
     void *ctx;
     struct mqtt_pending_request **handle;
-    int64_t asked; /* when it was first sent */
+    int64_t asked; /* When the request was first sent. */
     int64_t full_until;
-    int64_t retry_timeout; /* 0: its caller ends it */
+    int64_t retry_timeout; /* 0 means no timeout: the caller ends the request. */
     struct net_timer timer;
-    struct mqtt_lane *lane;                   /* NULL: it needs no admission, and is not repeated */
-    struct mqtt_pending_request *prev, *next; /* in the lane, while it waits */
-    struct byte_buf parts;                    /* of its reply */
-    struct byte_buf error;                    /* the last reply that called for a retry */
+    /* NULL if the request needs no admission and is not repeated. */
+    struct mqtt_lane *lane;
+    /* The neighbours in the lane's queue, while the request waits. */
+    struct mqtt_pending_request *prev, *next;
+    struct byte_buf parts; /* The parts of the reply that have arrived so far. */
+    struct byte_buf error; /* the last reply that called for a retry */
     size_t weight;
     unsigned traits;
-    unsigned attempts; /* that had a responder */
-    bool waits;        /* for admission */
+    unsigned attempts; /* The number of attempts that had a responder. */
+    bool waits;        /* The request waits for admission. */
     bool unheard;      /* the last attempt had no responder */
     char kind[3];
-    slice reply, subject, hdr, data; /* in `bytes`; the last two only if it may be sent later */
+    /* These point into `bytes`. `hdr` and `data` are kept only if the request may be sent later. */
+    slice reply, subject, hdr, data;
     uint8_t bytes[];
 };
 
-/* A reply, or a part of one, on its way to the loop that asked. */
+/* A reply, or a part of one, that is posted to the loop that sent the request. */
 struct came {
     struct net_task task;
     struct mqtt_host *host;
     uint64_t id;
     bool over_leaf;
-    uint64_t offset, total; /* of a part; `total` is 0 otherwise */
+    /* The offset of a part and the size of the whole reply. `total` is 0 if the reply is not split. */
+    uint64_t offset, total;
     size_t len;
     uint8_t data[];
 };
@@ -119,7 +128,8 @@ static void put_hex(struct codec_out *out, uint64_t number, unsigned digits)
 
 /* ---- attempts ---- */
 
-/* The timer is armed already or has just fired, or else the caller has a timer of its own. */
+/* Sets the request's timer, at most to the end of its retry timeout. A failure to arm it is ignored: the
+ * timer is armed already or has just fired, or else the caller has a timer of its own. */
 static void wake_after(struct mqtt_pending_request *call, int64_t delay)
 {
     int64_t at = env_mono_ns(call->loop->env) + delay, end = call->asked + call->retry_timeout;
@@ -271,7 +281,7 @@ static void on_timer(void *ctx)
         attempt_copy(call);
 }
 
-/* A callback may cancel other requests. */
+/* The table is searched from its start each time, because a callback may cancel other requests. */
 void mqtt_requests_end(struct mqtt_host *h, struct net_loop *l)
 {
     struct mqtt_request_table *list = &h->calls[l->index];
@@ -301,8 +311,9 @@ static slice domain_of(slice ack)
     return end < rest.len ? slice_first(rest, end) : SLICE_EMPTY;
 }
 
-/* The subjects of stored messages name no domain, so the streams beyond a leaf link reply too. Only the reply
- * of the account's own stream counts. An error names no domain either, and is judged by its way. */
+/* Returns true for a reply from the stream of another domain, which must be ignored. The subjects of stored
+ * messages name no domain, so the streams beyond a leaf link reply too. An error reply names no domain, so it
+ * is classified by whether it came over a leaf link. */
 static bool is_from_other_store(const struct mqtt_pending_request *call, const struct came *k)
 {
     struct mqtt_account *a = call->account;
@@ -374,7 +385,8 @@ static bool add_part(struct mqtt_pending_request *call, const struct came *k)
     return call->parts.len == k->total;
 }
 
-/* Any subscriber of the message may reply to a public subject. */
+/* Returns true for a reply that is no PubAck. Any subscriber of a message on a public subject may reply to
+ * it. */
 static bool is_from_bystander(const struct mqtt_pending_request *call, const struct came *k)
 {
     slice data = slice_make(k->data, k->len);
@@ -425,7 +437,7 @@ static bool read_hex(slice s, uint64_t *out)
     return true;
 }
 
-/* The last token has the loop, the request's ID and some random characters. */
+/* The last token of the reply subject holds the loop's index, the request's ID and some random characters. */
 enum delivery_verdict mqtt_take_reply(struct mqtt_account *a, struct origin *from, struct message *m)
 {
     uint64_t loop, id, part;
@@ -451,7 +463,8 @@ enum delivery_verdict mqtt_take_reply(struct mqtt_account *a, struct origin *fro
     return DELIVERY_YES;
 }
 
-/* For services of other accounts, which those of a cluster's JetStream are. */
+/* Describes the requestor to services of other accounts. In a cluster, the JetStream API is such a
+ * service. */
 static void tell(const struct origin_client *who, struct client_info *out)
 {
     const struct mqtt_account *a = CONTAINER_OF(who, struct mqtt_account, who);
@@ -510,13 +523,13 @@ static uint32_t publish(struct mqtt_account *a, struct net_loop *l, struct messa
     struct origin from = {.from = FROM_INTERNAL, .calls_api = calls_api, .client = &a->who};
     struct message_sizes sizes;
     struct delivery *d = delivery_on(a->host->clients->delivery, l);
-    delivery_map(d, a->account, m); /* JetStream may be elsewhere */
+    delivery_map(d, a->account, m); /* A mapping may send the request to JetStream in another domain. */
     message_sizes(m, &sizes);
     return m->subject.len == 0 ? 0 : delivery_publish(d, &from, a->account, m);
 }
 
-/* Where a question to JetStream's API goes: that of the domain, if one is configured. To be freed when it is
- * not the question's own. */
+/* Returns the subject for a JetStream API request, with the configured domain if there is one. The caller
+ * frees the result if it is not `subject` itself. It is empty on allocation failure. */
 static slice addressed(const struct mqtt_account *a, slice subject)
 {
     static const char api[] = "$JS.API.";
@@ -556,8 +569,8 @@ slice mqtt_delete_body(uint64_t seq, char out[MQTT_NAME])
     return slice_str(out);
 }
 
-/* A question without a header of its own says whose it is, with an empty line too many, as the Go server has
- * it. */
+/* Writes the header block that identifies the requestor, for a request without headers of its own. As in the
+ * Go server, the block ends with an extra empty line. */
 static slice who_asks(const struct mqtt_account *a, struct codec_out *out)
 {
     struct client_host *clients = a->host->clients;
@@ -573,8 +586,8 @@ static slice who_asks(const struct mqtt_account *a, struct codec_out *out)
     return codec_out_slice(out);
 }
 
-/* The last token is what take_answer reads. Each message that is stored has one: so it is put together by
- * hand, and a small server does without the pages of printf. */
+/* Builds a reply subject, whose last token mqtt_take_reply parses. Every stored message needs one, so it is
+ * built without printf. That also keeps printf's code pages out of a small server's memory. */
 static slice reply_subject(const struct mqtt_host *h, const struct mqtt_request *q, unsigned loop,
                            uint64_t id, struct codec_out *out)
 {
@@ -705,7 +718,8 @@ bool mqtt_pause(struct mqtt_account *a, struct net_loop *l, int64_t delay, mqtt_
     return !list->stopped && open_call(&wanted, &(struct message){.subject = SLICE_EMPTY}) != NULL;
 }
 
-/* Nothing repeats a message that a stream without a leader has missed, so its client should do that soon. */
+/* The server does not repeat a message that a stream without a leader has missed. This short timeout lets the
+ * client repeat it soon. */
 #define PUBLIC_TIMEOUT (5 * NS_PER_SECOND)
 
 slice mqtt_expect_reply(struct mqtt_account *a, struct net_loop *l, bool is_public, mqtt_reply_fn *fn,

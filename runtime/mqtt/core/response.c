@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* For so long a leader with a full disk may take to hand its stream over. */
+/* How long a leader with a full disk may take to hand its stream over. */
 #define FULL_GRACE (3 * NS_PER_SECOND)
 
 #define ROW(T, member, key, kind) CODEC_JSON_FIELD(T, member, key, kind, 0)
@@ -83,8 +83,8 @@ static const struct codec_json_field answer_fields[] = {
 static const struct codec_json_table answer_table =
     CODEC_JSON_TABLE("server.ApiResponse", struct mqtt_js_response, answer_fields);
 
-/* The first row counts whose code is the error's, and whose text is a part of its description. A store
- * reports all its failures under one code. */
+/* Classifies an error by the first row that has its code, and whose text occurs in its description. The text
+ * is needed because a store reports all its failures under one code. */
 static enum mqtt_outcome outcome_of(const struct mqtt_js_error *e)
 {
     static const struct {
@@ -96,21 +96,21 @@ static enum mqtt_outcome outcome_of(const struct mqtt_js_error *e)
         {10004, MQTT_PASSING, ""},                /* incomplete results */
         {10008, MQTT_PASSING, ""},                /* temporarily unavailable */
         {10009, MQTT_PASSING, ""},                /* not the leader */
-        {10014, MQTT_ABSENT, ""},                 /* consumer or queue */
+        {10014, MQTT_ABSENT, ""},                 /* no such consumer or queue */
         {10023, MQTT_FULL, ""},                   /* the server's limit */
-        {10037, MQTT_ABSENT, ""},                 /* message */
-        {10043, MQTT_ABSENT, ""},                 /* sequence */
-        {10057, MQTT_ABSENT, "no message found"}, /* of a deletion */
+        {10037, MQTT_ABSENT, ""},                 /* no such message */
+        {10043, MQTT_ABSENT, ""},                 /* no such sequence */
+        {10057, MQTT_ABSENT, "no message found"}, /* a deletion has failed */
         {10057, MQTT_ABSENT, "stream store EOF"},
         {10057, MQTT_REFUSED, "not permitted"},
         {10057, MQTT_PASSING, ""},
         {10071, MQTT_CONFLICT, ""},                                      /* wrong last sequence */
-        {10077, MQTT_CONFLICT, "maximum messages per subject exceeded"}, /* of a write */
+        {10077, MQTT_CONFLICT, "maximum messages per subject exceeded"}, /* a write has failed */
         {10077, MQTT_FULL, " exceeded"},
         {10077, MQTT_FULL, "no space left"},
         {10077, MQTT_REFUSED, "too large"},
         {10077, MQTT_PASSING, ""},
-        {10110, MQTT_REFUSED, "not permitted"}, /* of a purge */
+        {10110, MQTT_REFUSED, "not permitted"}, /* a purge has failed */
         {10110, MQTT_PASSING, ""},
         {10118, MQTT_PASSING, ""}, /* the stream is offline */
         {10119, MQTT_PASSING, ""}, /* the consumer is offline */
@@ -126,7 +126,7 @@ static enum mqtt_outcome outcome_of(const struct mqtt_js_error *e)
     return MQTT_REFUSED;
 }
 
-/* A single server has no elections, so a stream that does not listen there is not about to. */
+/* A single server has no elections, so "no responders" is retried only briefly there. */
 bool mqtt_is_worth_retrying(const struct mqtt_account *a, const struct mqtt_js_response *answer,
                             int64_t lasted, int64_t *full_until)
 {
@@ -183,7 +183,8 @@ bool mqtt_parse_response(const struct mqtt_reply *r, struct mqtt_js_response *a)
         a->outcome = MQTT_PASSING;
         return false;
     }
-    /* A position of two bytes takes eight, and arrays grow by doubling. */
+    /* An element of `positions` can take two bytes as JSON and eight in memory, and arrays grow by
+     * doubling. */
     size_t room = (slice_starts(r->data, SLICE_LIT("{\"success\"")) ? 16 : 3) * r->data.len + 1024;
     a->memory = malloc(room);
     if (a->memory == NULL)

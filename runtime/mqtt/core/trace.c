@@ -1,4 +1,4 @@
-/* What the log shows of packets while protocol traces are on: the lines of docs/spec/mqtt.md, section 2. */
+/* Logs MQTT packets while protocol tracing is on, in the format of docs/spec/mqtt.md, section 2. */
 #include "account/oidc/token.h"
 #include "mqtt/core/core.h"
 
@@ -28,7 +28,7 @@ static void put_connect(struct codec_out *out, const struct codec_mqtt_connect *
     char wait[CODEC_DURATION_TEXT];
     put(out, "clientID=");
     codec_out_put(out, p->client_id);
-    if (p->keep_alive > 0) { /* how long the server waits */
+    if (p->keep_alive > 0) { /* The trace shows the server's timeout, which is 1.5 times the keep-alive. */
         put(out, " keepAlive=");
         put(out, client_duration(p->keep_alive * INT64_C(3) / 2 * 1000000000, wait));
     }

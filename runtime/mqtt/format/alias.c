@@ -3,7 +3,9 @@
 #include "base/hash.h"
 #include <stdlib.h>
 
-enum { WORTH_MIN = 4, WORTH_MAX = 512 }; /* shorter ones save nothing, longer ones are not kept */
+/* The lengths of topics that get an alias. A shorter topic saves nothing, and a longer one is too large to
+ * keep. */
+enum { WORTH_MIN = 4, WORTH_MAX = 512 };
 
 struct mqtt_aliases {
     struct {
@@ -39,7 +41,8 @@ uint16_t mqtt_alias_choose(struct mqtt_aliases **table, uint32_t most, slice tex
         return 0;
     if (most > MQTT_ALIASES)
         most = MQTT_ALIASES;
-    uint16_t alias = (uint16_t)(1 + hash_bytes(text, 0) % most); /* the last topic of a place has it */
+    /* Topics with the same hash share an alias, and the latest one holds it. */
+    uint16_t alias = (uint16_t)(1 + hash_bytes(text, 0) % most);
     *known = slice_eq(mqtt_alias_get(*table, alias), text);
     return *known || mqtt_alias_set(table, alias, text) ? alias : 0;
 }

@@ -64,7 +64,8 @@ static enum mqtt_reason reason_of(const struct codec_mqtt_event *ev)
     case CODEC_MQTT_PROPERTY_TWICE:
     case CODEC_MQTT_PROPERTY_RANGE:
         return MQTT_PROTOCOL_ERROR;
-    case CODEC_MQTT_BAD_OPTIONS: /* reserved bits are malformed, values that nothing has are errors */
+    /* Reserved bits make the packet malformed. An undefined value is a protocol error. */
+    case CODEC_MQTT_BAD_OPTIONS:
         return ev->fault.value & 0xc0 ? MQTT_MALFORMED : MQTT_PROTOCOL_ERROR;
     default:
         return MQTT_MALFORMED;
@@ -83,7 +84,7 @@ uint8_t mqtt_return_code(enum mqtt_reason reason)
     case MQTT_NOT_AUTHORIZED:
         return 5;
     case MQTT_QOS:
-        return 0x10; /* of a will; the Go server's */
+        return 0x10; /* The Go server's return code for a will whose QoS it refuses. */
     default:
         return 0;
     }

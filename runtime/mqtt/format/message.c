@@ -66,7 +66,7 @@ bool mqtt_stamp_is_later(struct mqtt_stamp a, struct mqtt_stamp b)
     return a.time != b.time ? a.time > b.time : b.domain.len > 0 && slice_cmp(a.domain, b.domain) > 0;
 }
 
-/* As servers before 2.10 store them: JSON, without headers. */
+/* A retained message as Go servers before 2.10 store it: JSON, without headers. */
 struct old_retained {
     slice msg;
     int64_t flags;
@@ -78,7 +78,8 @@ static const struct codec_json_field old_fields[] = {
 static const struct codec_json_table old_table =
     CODEC_JSON_TABLE("server.mqttRetainedMsg", struct old_retained, old_fields);
 
-/* The flags of an old one, whose payload goes to *payload, in memory that the caller frees. */
+/* Parses a retained message in the old JSON form and returns its flags, or -1. Replaces `*payload` by the
+ * decoded payload, which lies in `*memory`. The caller frees `*memory`. */
 static int64_t read_old(slice *payload, void **memory)
 {
     struct old_retained old = {.flags = -1};
@@ -93,7 +94,7 @@ static int64_t read_old(slice *payload, void **memory)
     return old.flags;
 }
 
-/* The flags of its PUBLISH; below 0: this is no retained message. */
+/* Returns the PUBLISH flags of a stored retained message, or -1 if it is not a valid one. */
 static int flags_of(slice hdrs, slice *payload, void **memory)
 {
     slice value;

@@ -8,13 +8,14 @@
 /* Immutable once it is shared, apart from the atomic members. */
 struct mqtt_message {
     atomic_uint refs;
-    atomic_bool replaced; /* retained: its topic has a newer message, or none */
-    _Atomic uint64_t seq; /* retained: in the stream; 0 until JetStream has confirmed it */
-    int64_t time;         /* retained: when it was published, in ns of Unix time */
-    uint32_t seen;        /* [first loop] retained: the last pull that brought it (sync.c) */
-    uint8_t qos;          /* as published */
-    bool partial;         /* the payload was left out to save memory: load it by sequence */
-    slice subject;        /* without the prefix of the stream */
+    atomic_bool replaced; /* For a retained message: it has been replaced or removed. */
+    /* For a retained message: its stream sequence, or 0 until JetStream has confirmed it. */
+    _Atomic uint64_t seq;
+    int64_t time;  /* retained: when it was published, in ns of Unix time */
+    uint32_t seen; /* [first loop] For a retained message: the last pull that brought it (sync.c). */
+    uint8_t qos;   /* The QoS with which it was published. */
+    bool partial;  /* the payload was left out to save memory: load it by sequence */
+    slice subject; /* The subject without the stream's prefix. */
     slice hdr, payload;
     uint8_t bytes[];
 };

@@ -259,7 +259,7 @@ static void write_own(struct writer *w, slice name, slice value)
     }
 }
 
-/* Returns whether a server adds this header to a message when it stores it. */
+/* Returns true for a header that the server adds to a message in order to store it. */
 static bool is_of_the_write(slice name)
 {
     return slice_eq_str(name, "Nats-Msg-Id") || slice_eq_str(name, "Nats-Request-Info") ||

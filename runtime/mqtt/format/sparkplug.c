@@ -53,7 +53,7 @@ static size_t put_varint(uint8_t *out, uint64_t n)
     return len;
 }
 
-/* Behind the value of one field. */
+/* Advances `in` past the value of one field of this wire type. Returns false if the value is malformed. */
 static bool skip_value(slice *in, unsigned wire)
 {
     uint64_t n = wire == 1 ? 8 : 4;
@@ -68,7 +68,7 @@ static bool skip_value(slice *in, unsigned wire)
 size_t sparkplug_death(slice payload, uint64_t ms, uint8_t *out)
 {
     slice in = payload;
-    size_t from = payload.len, to = payload.len; /* of the field that is replaced */
+    size_t from = payload.len, to = payload.len; /* The range of the timestamp field that is replaced. */
     while (in.len > 0) {
         size_t at = payload.len - in.len;
         uint64_t tag;

@@ -10,8 +10,9 @@ bool mqtt_is_string(slice text)
            (text.len <= UINT16_MAX && memchr(text.ptr, 0, text.len) == NULL && utf8_valid(text));
 }
 
-/* Returns whether the subject is the one that its own topic has. A stray slash makes it a second spelling,
- * which permissions about the first would not cover. Returns false on allocation failure. */
+/* Returns whether the subject's topic maps back to the same subject. Otherwise a stray slash makes it a
+ * second spelling of the topic, which the permissions for the first spelling would not cover. Returns false
+ * on allocation failure. */
 static bool is_canonical(slice subject)
 {
     uint8_t small[1024];

@@ -1,5 +1,7 @@
 /* topic.h: MQTT topics and filters as NATS subjects, and back. Pure; any thread.
- * midge/topic.h describes the mapping, and codec/topic_text.h has the conversions. */
+ * midge/topic.h describes the mapping, and codec/topic_text.h has the conversions.
+ *
+ * Tests: test_mqtt_topic, test_mqtt_text */
 #ifndef MQTT_TOPIC_H
 #define MQTT_TOPIC_H
 
@@ -12,7 +14,7 @@
 size_t mqtt_filter_of(uint8_t *subject, size_t len);
 
 /* Returns whether the topic of this subject is valid in a PUBLISH: a string, not empty, without wildcards. A
- * subject with slashes has a topic only if that leads back to it. */
+ * subject with slashes has a topic only if that topic maps back to the same subject. */
 bool mqtt_has_topic(slice subject);
 
 /* Returns whether the text is a valid MQTT string: at most 65,535 bytes of UTF-8 without NUL. */

@@ -1,4 +1,5 @@
-/* A message of MQTT to everybody, and what is kept of it: for sessions, and for who subscribes later. */
+/* Distributes an MQTT message: delivers it to live subscribers, stores it for sessions, and updates the
+ * retained message. */
 #include "delivery/api_guard.h"
 #include "base/container_of.h"
 #include "delivery/mqtt_copy.h"
@@ -11,7 +12,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* A trace is published in the name of the client, so its permissions decide. A will has none. */
+/* A trace is published in the client's name, so its permissions decide. Without a client, as for a delayed
+ * will, no trace is allowed. */
 static bool may_trace(void *client, slice destination)
 {
     return client != NULL && client_could_publish(client, destination);
@@ -65,7 +67,7 @@ bool mqtt_may_use_targets(struct client *c, const struct mqtt_publication *p)
     return allowed;
 }
 
-/* `prefix` and the subject, to be freed; NULL when out of memory. */
+/* Returns `prefix` followed by the subject, which the caller frees, or NULL on allocation failure. */
 static char *under(const char *prefix, slice subject, size_t *len)
 {
     size_t before = strlen(prefix);
@@ -79,7 +81,8 @@ static char *under(const char *prefix, slice subject, size_t *len)
     return text;
 }
 
-/* A copy could not be made, so the publisher must get no acknowledgement, and a staged message must stay. */
+/* Handles an allocation failure. The publisher must get no acknowledgement, and a staged message must
+ * stay. */
 static void fail_for_memory(const struct mqtt_publisher *s, struct mqtt_ack *a)
 {
     if (a != NULL)
@@ -93,8 +96,8 @@ static void fail_for_memory(const struct mqtt_publisher *s, struct mqtt_ack *a)
 /* A write of a retained message or a will. */
 struct write {
     struct mqtt_session *session;
-    struct mqtt_ack *ack;   /* that waits for it; NULL: none */
-    struct mqtt_node *node; /* of a retained message in the index; NULL: none */
+    struct mqtt_ack *ack;   /* The acknowledgement that waits for this write, or NULL. */
+    struct mqtt_node *node; /* The retained message's node in the index, or NULL. */
 };
 
 static void on_stored(void *ctx, const struct mqtt_message *m, const struct mqtt_js_response *answer)
@@ -157,7 +160,7 @@ static void start_write(const struct mqtt_publisher *s, slice subject, slice hdr
                    &MQTT_FAILURE(s->loop->stopping ? "server shutdown" : "out of memory"));
 }
 
-/* The message that new subscribers will get; an empty payload takes it away. */
+/* Stores the message as the retained message of its topic. An empty payload removes the retained message. */
 static void retain(const struct mqtt_publisher *s, const struct mqtt_publication *p, slice subject,
                    struct mqtt_ack *a)
 {
@@ -198,13 +201,13 @@ static void retain(const struct mqtt_publisher *s, const struct mqtt_publication
     free(hdr.ptr);
 }
 
-/* ---- to everybody ---- */
+/* ---- live subscribers ---- */
 
 static void tell_all(const struct mqtt_publisher *s, struct message *m)
 {
     struct message_sizes sizes;
     message_sizes(m, &sizes);
-    s->from->mqtt_copy = MQTT_COPY_STORED; /* if the header has a QoS above 0 */
+    s->from->mqtt_copy = MQTT_COPY_STORED; /* This applies only if the header has a QoS above 0. */
     delivery_publish(delivery_on(s->account->host->clients->delivery, s->loop), s->from, s->account->account,
                      m);
 }
@@ -217,15 +220,17 @@ static bool may_be_reply(const struct mqtt_publisher *s, slice topic)
            !api_guard_leads_there(d, s->account->account, topic);
 }
 
-/* Only the PUBACK of MQTT 5 can report a full stream. Any other client learns of it by a disconnect. */
+/* Returns true if the client stays connected when a capturing stream is full. Only the PUBACK of MQTT 5 can
+ * report that. Any other client learns of it by a disconnect, unless ack_when_stream_full is set. */
 static bool stays_when_full(const struct mqtt_ack *a)
 {
     return (a->type == CODEC_MQTT_PUBACK && mqtt_is_v5(a->client)) ||
            mqtt_settings_now(mqtt_of(a->client)->account->host).ack_when_stream_full;
 }
 
-/* A message that the stream can never take is acknowledged, because its client would repeat it for ever. A
- * part of an atomic batch has an empty reply. */
+/* Handles the reply of a stream that captures the topic. A message that the stream can never accept is
+ * acknowledged, because its client would otherwise repeat it for ever. A message within an atomic batch gets
+ * an empty reply. */
 static void on_captured(void *ctx, const struct mqtt_reply *reply)
 {
     struct mqtt_ack *a = ctx;
@@ -289,7 +294,7 @@ static void publish_live(const struct mqtt_publisher *s, struct message *m, stru
         fail_for_memory(s, a);
 }
 
-/* A birth is kept under a subject of its own, and told there. */
+/* Retains and publishes a Sparkplug birth message under its certificate subject. */
 static void certify(const struct mqtt_publisher *s, const struct mqtt_publication *p, slice subject,
                     struct mqtt_ack *a)
 {
@@ -328,7 +333,8 @@ void mqtt_distribute(const struct mqtt_publisher *s, const struct mqtt_publicati
     struct mqtt_publication p = *said;
     struct codec_out hdr;
     size_t len;
-    char *to = under("$MQTT.msgs.", p.subject, &len); /* a mapped subject does not outlive a publish */
+    /* The subject is copied, because the next publish overwrites a mapped subject. */
+    char *to = under("$MQTT.msgs.", p.subject, &len);
     if (to == NULL) {
         fail_for_memory(s, a);
         return;

@@ -1,4 +1,4 @@
-/* What MQTT clients publish. */
+/* Handles PUBLISH and PUBREL from MQTT clients, and sends their acknowledgements in order. */
 
 #include "mqtt/publish/publish.h"
 #include "base/list.h"
@@ -8,13 +8,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define HDR_SIZE 25 /* of "NATS/1.0", Nmqtt-Pub and the empty line */
+#define HDR_SIZE 25 /* Bytes of the header block with "NATS/1.0", Nmqtt-Pub and the empty line. */
 
 enum { CONFLICTS_MAX = 8 };
 
 /* ---- acknowledgements, in order ---- */
 
-/* While writes wait for admission, each publisher has one of them at most. */
+/* Returns true if the server must stop reading from the client until acknowledgements are sent. While writes
+ * wait for admission, each publisher may have only one in progress. */
 static bool is_ahead_of_store(const struct client *c)
 {
     const struct mqtt *m = mqtt_of(c);
@@ -45,7 +46,7 @@ static struct mqtt_ack *add_ack(struct client *c, enum codec_mqtt_type type, uin
     return a;
 }
 
-/* Send those at the front that wait for nothing more. */
+/* Sends the acknowledgements at the front of the list that no longer wait for JetStream. */
 static void send_acks(struct client *c)
 {
     struct mqtt *m = mqtt_of(c);
@@ -107,7 +108,8 @@ void mqtt_ack_settle(struct mqtt_ack *a)
     net_conn_unhold(&c->conn);
 }
 
-/* The caller holds a wait of its own. Returns false after closing the connection. */
+/* Sends a JetStream request for which the acknowledgement waits. The caller must hold a wait of its own.
+ * Returns false after closing the connection. */
 static bool ask(struct mqtt_ack *a, const struct mqtt_request *q, mqtt_reply_fn *fn)
 {
     struct client *c = a->client;
@@ -119,7 +121,7 @@ static bool ask(struct mqtt_ack *a, const struct mqtt_request *q, mqtt_reply_fn 
     return sent;
 }
 
-/* Requests the message that is staged on this subject, like `ask`. */
+/* Requests the message that is staged on this subject. Returns false after closing the connection. */
 static bool load_staged(struct mqtt_ack *a, slice subject, mqtt_reply_fn *fn)
 {
     struct codec_out body = {.grow = delivery_text_grow};
@@ -143,7 +145,7 @@ void mqtt_ack_fail(struct mqtt_ack *a, const struct mqtt_js_response *failure)
                       a->id, mqtt_error_text(&failure->error, why));
 }
 
-/* ---- as who publishes ---- */
+/* ---- the client as a publisher ---- */
 
 struct mqtt_publisher mqtt_publisher_of(struct client *c)
 {
@@ -158,8 +160,9 @@ struct mqtt_publisher mqtt_publisher_of(struct client *c)
                                    .client = c};
 }
 
-/* The server's own subjects lead into the streams that all users of the account share. So does JetStream's
- * API, which a user with permissions reaches only if the allow list names it. */
+/* Returns true for a subject on which an MQTT client must not publish. The $MQTT subjects lead into the
+ * streams that all users of the account share. So does JetStream's API, which a user with permissions reaches
+ * only if the allow list names it. */
 static bool is_guarded(slice subject, bool granted_by_name)
 {
     return slice_starts(subject, SLICE_LIT("$MQTT.")) || (mqtt_is_jetstream(subject) && !granted_by_name);
@@ -178,7 +181,8 @@ bool mqtt_admit(struct client *c, struct message *m)
     return false;
 }
 
-/* Publish what is allowed; what JetStream keeps of it is waited for by `a`, which hears of a refusal. */
+/* Publishes the message if the client is allowed to. `a`, unless it is NULL, waits for the writes to
+ * JetStream, and a PUBACK gets the reason code of a refusal. */
 static void publish(struct client *c, const struct mqtt_publication *said, struct mqtt_ack *a)
 {
     struct message m = {.subject = said->subject, .hdr = MQTT_COUNTED_HDR, .data = said->payload};
@@ -192,8 +196,8 @@ static void publish(struct client *c, const struct mqtt_publication *said, struc
     }
 }
 
-/* The server has owned a message since its PUBREC, and publishes it although the connection has closed after
- * the PUBREL. MQTT 5 has checked the permissions before the PUBREC. */
+/* Publishes a released QoS 2 message whose connection has closed after the PUBREL. The server has owned the
+ * message since its PUBREC. For an MQTT 5 client, the permissions were checked before the PUBREC. */
 static void publish_for_closed(const struct mqtt_publication *p, struct mqtt_ack *a)
 {
     struct origin from = {.from = FROM_CLIENT};
@@ -230,9 +234,9 @@ static bool is_same_publish(const struct mqtt_message *m, const struct mqtt_js_m
 
 static void write_staged(struct mqtt_ack *a);
 
-/* The packet id is in use. Usually the PUBLISH is a retransmission, but a device that has lost its state uses
- * the id for a new message, and will never release the old one. If there is no message, it was still in
- * flight. */
+/* Handles the staged message that occupies a packet id. Usually the PUBLISH is a retransmission of it. But a
+ * device that has lost its state reuses the id for a new message, and will never release the old one. If no
+ * message is found, the conflicting write was still in flight. */
 static void on_rival(void *ctx, const struct mqtt_reply *r)
 {
     struct mqtt_ack *a = ctx;
@@ -273,7 +277,8 @@ static void write_staged(struct mqtt_ack *a)
         on_staged(a, NULL, &MQTT_NO_MEMORY);
 }
 
-/* MQTT 5 learns at once that it may not publish there; 3.1.1 never does. */
+/* Returns true if a QoS 2 message is refused in its PUBREC. Only MQTT 5 can report that; an MQTT 3.1.1 client
+ * never learns of a refusal. */
 static bool is_refused(struct client *c, slice subject)
 {
     return mqtt_is_v5(c) && (is_internal(c, subject) || !client_could_publish(c, subject));
@@ -286,7 +291,8 @@ static void put_line(struct codec_out *out, const char *name, slice value)
     codec_out_put(out, SLICE_LIT("\r\n"));
 }
 
-/* The subject also leads to the streams of other domains, where nobody would delete the message. */
+/* Adds the hash of the store's domain. The subject also reaches the streams of other domains, where the
+ * message would never be deleted. */
 static void put_domain(struct codec_out *out, const struct mqtt_account *a)
 {
     uint8_t hash[MQTT_HASH];
@@ -300,13 +306,15 @@ static bool swap_staged(struct mqtt *m, uint16_t id, bool staged)
 {
     uint8_t bit = (uint8_t)(1u << (id & 7));
     if (m->staged == NULL && (!staged || (m->staged = calloc((UINT16_MAX + 1) / 8, 1)) == NULL))
-        return false; /* JetStream refuses a second copy anyway */
+        /* If the bitmap cannot be allocated, JetStream still refuses a second message for the packet id. */
+        return false;
     bool before = m->staged[id / 8] & bit;
     m->staged[id / 8] = (uint8_t)(staged ? m->staged[id / 8] | bit : m->staged[id / 8] & ~bit);
     return before;
 }
 
-/* The targets are checked now, because the connection may be gone when the message is released. */
+/* Returns true if the client may publish the message. The permissions are checked now, because the connection
+ * may be closed when the message is released. */
 static bool may_stage(struct client *c, const struct codec_mqtt_publish *p, slice subject, slice lines,
                       slice reply)
 {
@@ -318,7 +326,8 @@ static bool may_stage(struct client *c, const struct codec_mqtt_publish *p, slic
     return false;
 }
 
-/* `said`: the subject before it was mapped. */
+/* Stores a QoS 2 message until its PUBREL, and queues the PUBREC. `said` is the subject before the account's
+ * mappings. */
 static void stage(struct client *c, const struct codec_mqtt_publish *p, slice said, slice subject,
                   slice lines, slice reply)
 {
@@ -374,7 +383,8 @@ static void on_deleted(void *ctx, const struct mqtt_reply *r)
     mqtt_ack_settle(a);
 }
 
-/* Only after the released message is stored: a crash in between must not lose both. */
+/* Deletes the staged message. This must follow the write of the released message, so that a crash in between
+ * does not lose both. */
 static void delete_staged(struct mqtt_ack *a)
 {
     char body[MQTT_NAME];
@@ -391,7 +401,7 @@ static unsigned hex_digit(uint8_t c)
     return c <= '9' ? n - '0' : n - 'a' + 10;
 }
 
-/* The staged message is released: now it is published. */
+/* Publishes a staged message after its PUBREL. */
 static void release(struct mqtt_ack *a, const struct mqtt_js_message *staged)
 {
     slice flags, subject;
@@ -404,8 +414,9 @@ static void release(struct mqtt_ack *a, const struct mqtt_js_message *staged)
         return;
     }
     unsigned nibble = flags.len < 2 ? 0 : hex_digit(flags.ptr[1]);
-    /* Other domains have the same sequences, and so has a stream that was created again. $MQTT_msgs
-     * recognizes this form, and remembers it beyond its duplicate window (jetstream/stream/rules.c). */
+    /* The ID includes the domain and a hash of the timestamp, because other domains and a recreated stream
+     * use the same sequences. $MQTT_msgs recognizes this form, and remembers it beyond its duplicate window
+     * (jetstream/stream/rules.c). */
     snprintf(msg_id, sizeof msg_id, "q2-%s%llu-%x", mqtt_of(a->client)->account->token,
              (unsigned long long)staged->seq, (unsigned)hash_bytes(staged->time, 0));
     struct codec_out lines = {.grow = delivery_text_grow};
@@ -471,7 +482,7 @@ void mqtt_on_pubrel(struct client *c, uint16_t id)
             mqtt_fail(c, "QoS2 PUBREL (pi=%u) received before its PUBREC was sent", id);
             return;
         }
-        if (a->type == CODEC_MQTT_PUBCOMP && a->id == id) { /* it is being released already */
+        if (a->type == CODEC_MQTT_PUBCOMP && a->id == id) { /* The message is already being released. */
             add_ack(c, CODEC_MQTT_PUBCOMP, id);
             return;
         }
@@ -494,7 +505,8 @@ void mqtt_on_pubrel(struct client *c, uint16_t id)
 
 /* ---- the packet ---- */
 
-/* MQTT 5 was told how long a packet may be. */
+/* Returns whether the message with its NATS headers fits max_payload, and otherwise closes the connection. An
+ * MQTT 5 client is held only to the packet size that CONNACK has announced. */
 static bool fits(struct client *c, const struct codec_mqtt_publish *p, slice said, slice subject)
 {
     uint64_t names = said.ptr == subject.ptr ? subject.len : subject.len + 15 + said.len;
@@ -509,11 +521,12 @@ static bool fits(struct client *c, const struct codec_mqtt_publish *p, slice sai
 
 bool mqtt_fits_link(const struct mqtt_host *h, slice subject, slice reply)
 {
-    enum { LINE_REST = 4096 }; /* for the account, prefixes, and the subjects of a delivery */
+    enum { LINE_REST = 4096 }; /* Bytes reserved for the account, prefixes, and the subjects of a delivery. */
     return h->alone || subject.len + reply.len <= CODEC_FABRIC_LINE_LIMIT - LINE_REST;
 }
 
-/* The topic, which an alias may stand for. Empty: it was refused. */
+/* Returns the topic of a PUBLISH, after setting or resolving its alias. Returns an empty slice if it has
+ * closed the connection. */
 static slice topic_of(struct client *c, const struct codec_mqtt_publish *p)
 {
     struct mqtt *m = mqtt_of(c);
@@ -534,7 +547,8 @@ static slice topic_of(struct client *c, const struct codec_mqtt_publish *p)
     return topic;
 }
 
-/* Mappings may lose a part of the messages: the publisher does not notice. */
+/* Acknowledges a message that a weighted subject mapping has dropped. The publisher does not notice the
+ * loss. */
 static void lose(struct client *c, const struct codec_mqtt_publish *p)
 {
     enum codec_mqtt_type answer = p->qos == 1 ? CODEC_MQTT_PUBACK : CODEC_MQTT_PUBREC;
@@ -571,7 +585,7 @@ static void take_publish(struct client *c, const struct codec_mqtt_publish *p, s
     else if (p->qos == 0 || a != NULL)
         publish(c, &pub, a);
     if (a != NULL && !c->conn.closing)
-        send_acks(c); /* one that was refused is acknowledged, too */
+        send_acks(c); /* A refused message is acknowledged too. */
     free(lines.ptr);
     free(reply.ptr);
 }

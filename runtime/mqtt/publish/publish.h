@@ -1,5 +1,7 @@
 /* publish.h: what clients and their wills publish: the checks, the live, stored and retained copies, and the
- * acknowledgements. core.h has the rules for threads and errors. */
+ * acknowledgements. core.h has the rules for threads and errors.
+ *
+ * Tests: test_mqtt_cases, test_mqtt_edges, tests/scenarios/mqtt/, test_mqtt_sim */
 #ifndef MQTT_PUBLISH_PUBLISH_H
 #define MQTT_PUBLISH_PUBLISH_H
 
@@ -29,7 +31,7 @@ struct mqtt_publisher {
     struct origin *from;
     slice user; /* empty: not known */
     struct mqtt_session *session;
-    bool is_named;         /* stored copies name the session, for No Local */
+    bool is_named;         /* The stored message names its session, for the No Local option. */
     struct client *client; /* NULL: the connection has closed */
 };
 /* [the publisher's loop] Delivers an authorized message to live subscribers, stores it if its QoS is above 0,
@@ -58,9 +60,10 @@ void mqtt_ack_settle(struct mqtt_ack *a);
 /* Copies the will of a CONNECT; the caller owns it. The subject is mapped in the global account, since the
  * client has not logged in yet, and is empty if the topic is invalid. Returns NULL on allocation failure. */
 struct mqtt_will *mqtt_will_new(struct client *c, const struct codec_mqtt_connect *p);
-/* Publishes and frees s->will if it is due, unless its user has lost the right to it. */
+/* Publishes and frees s->will if it is due, unless its user may no longer publish it. */
 void mqtt_will_settle(struct mqtt_session *s);
-/* Returns whether the client has a will that its record is to hold for the case of a crash. */
+/* Returns whether the client has a will to store in its session record, so that it is published even after a
+ * server crash. */
 bool mqtt_will_arms(struct client *c);
 /* Returns whether a server that shuts down can leave the will to other servers, in its session's record. */
 bool mqtt_will_can_outlast(struct mqtt_host *h, const struct mqtt_will *w);
@@ -71,8 +74,8 @@ void mqtt_free_will(struct client *c);
 void mqtt_will_on_close(struct client *c, struct mqtt_session *s, enum close_reason why);
 /* Applies client_may_use_targets to a publication. Returns false on allocation failure too. */
 bool mqtt_may_use_targets(struct client *c, const struct mqtt_publication *p);
-/* Applies the account's mappings and rate limits to the will, as far as the hardening demands. Returns false
- * if it has refused the login. */
+/* Applies the account's mappings and rate limits to the will, if the `hardening` settings require that.
+ * Returns false if it has refused the login. */
 bool mqtt_will_admit(struct client *c);
 /* Gives an admitted will the client's present login, and returns whether that differs from its last one. On
  * allocation failure it closes the client. */

@@ -16,16 +16,16 @@ struct arrival {
     struct arrival *next;
     struct mqtt_relay *relay;
     struct mqtt_message *message;
-    struct queue_order order; /* of its publisher */
+    struct queue_order order; /* The message's position in its publisher's order. */
 };
 
 struct mqtt_relay {
-    struct mqtt_relay_hook hook;  /* first */
-    struct mqtt_session *session; /* has nothing but the writes */
+    struct mqtt_relay_hook hook;  /* Must be the first member. */
+    struct mqtt_session *session; /* A placeholder session that only holds the writes. */
     bool is_clustered;
     atomic_size_t bytes;
     atomic_uint pending;
-    struct arrival *first, *last; /* that the writer does not have yet */
+    struct arrival *first, *last; /* The queue of messages that have not been passed to the writer yet. */
     unsigned writing;
     struct table numbers;
     int64_t sweep_at;
@@ -66,7 +66,8 @@ static void on_written(void *ctx, const struct mqtt_message *m, const struct mqt
     write_waiting(r);
 }
 
-/* The writer sends all its messages again after a failure, so it gets only a window of them. */
+/* Passes queued messages to the writer, up to MQTT_ACK_WINDOW at a time, because the writer resends all its
+ * messages after a failure. */
 static void write_waiting(struct mqtt_relay *r)
 {
     for (struct arrival *a; r->writing < MQTT_ACK_WINDOW && (a = r->first) != NULL;) {
@@ -81,7 +82,8 @@ static void write_waiting(struct mqtt_relay *r)
     }
 }
 
-/* A publisher's retries for its own domain arrive here too. */
+/* Queues an arrived message unless it is a repeat. A publisher's retries for its own domain arrive here
+ * too. */
 static void run_arrival(struct net_task *task, struct net_loop *l)
 {
     struct arrival *a = CONTAINER_OF(task, struct arrival, task);

@@ -1,11 +1,12 @@
 /* relay.h: stores the QoS 1 and 2 messages of other JetStream domains for the sessions of this one.
  *
  * A publisher retries only for its own domain. So the server at which such a message arrives over a leaf
- * connection writes it like one of its clients' (writer.c), and the stream ignores the original. A clustered
- * leaf node does not relay for its hub, which sends to the stream's leader directly.
+ * connection writes it like a message of its own clients (writer.c), and the stream ignores the original. A
+ * clustered leaf node does not relay for its hub, which sends to the stream's leader directly.
  *
- * Owner thread: the first loop. Limits: 32 MiB wait in memory, each message for two minutes after it has
- * become the first. Further messages get the publisher's one attempt. The log reports both. */
+ * Owner thread: the first loop. Limits: at most 32 MiB wait in memory, and a message is retried for two
+ * minutes after it has reached the head of the queue. Further messages are not relayed, and get only the
+ * publisher's one attempt. Reaching either limit is logged. */
 #ifndef MQTT_RELAY_H
 #define MQTT_RELAY_H
 

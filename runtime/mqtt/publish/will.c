@@ -107,8 +107,9 @@ static void publish_as(const struct mqtt_publisher *s, const struct mqtt_will *w
 {
     char msg_id[MQTT_NAME] = "";
     struct codec_out lines = {.grow = delivery_text_grow}, reply = {.grow = delivery_text_grow};
-    /* A clean start publishes the last connection's will under its own time. A single server's
-     * connection stores its will as the Go server does. */
+    /* The message ID deduplicates a repeated will. A clean start publishes the previous connection's will
+     * under its own connect time, and so adds "-last". On a single server, a closing connection stores its
+     * will without an ID, as the Go server does. */
     if (s->client == NULL || !s->account->host->alone)
         snprintf(msg_id, sizeof msg_id, "will-%s-%lld%s", s->session->hash,
                  (long long)s->session->lifecycle.connected,
@@ -217,7 +218,7 @@ bool mqtt_will_arms(struct client *c)
            may_use_targets(c, w);
 }
 
-/* A user that was removed or revoked publishes nothing more. */
+/* Returns whether the will may be published. The will of a user who was removed or revoked is discarded. */
 static bool may_publish(struct client *c, const struct mqtt_will *w, enum close_reason why)
 {
     struct message m = {.subject = w->subject, .hdr = MQTT_COUNTED_HDR, .data = w->payload};
@@ -233,8 +234,8 @@ static bool may_publish(struct client *c, const struct mqtt_will *w, enum close_
     return mqtt_admit(c, &m) && may_use_targets(c, w);
 }
 
-/* Another server that has taken the record has the client, or has published the will. Without an answer the
- * reaper goes on trying. */
+/* Publishes the will if this session still owns its record. If another server has taken the record, the
+ * client has reconnected there or the will has been published. Without a reply, the reaper keeps trying. */
 static void on_record(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     enum mqtt_outcome ownership = mqtt_session_ownership(s, answer);
@@ -245,7 +246,7 @@ static void on_record(struct mqtt_session *s, void *ctx, struct mqtt_js_response
         s->abandoned = true;
 }
 
-/* A will of QoS 0 does not depend on the store, so it also follows a flush that has failed. */
+/* A will of QoS 0 does not depend on the store, so it is published even if the flush has failed. */
 static void on_flushed(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     (void)answer;

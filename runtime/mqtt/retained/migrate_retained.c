@@ -1,5 +1,5 @@
 /* Retained messages of old versions of the Go server: JSON, all on the one subject "$MQTT.rmsgs". Each moves
- * to a subject of its own, one at a time, before the account's first client is let in. */
+ * to a subject of its own, one at a time, before the account's first client is admitted. */
 
 #include "mqtt/retained/retained.h"
 #include <midge/json.h>
@@ -15,11 +15,11 @@ struct mqtt_move {
     struct mqtt_account *account;
     struct net_loop *loop;
     void (*done)(struct mqtt_account *, const char *error);
-    char *config;  /* of the stream, as it was found */
-    bool finished; /* the first round is over */
+    char *config;  /* The stream's configuration before the migration, as JSON. */
+    bool finished; /* The first of the two rounds has ended. */
     size_t seen, moved;
     int64_t begin;
-    uint64_t seq; /* of the message at hand */
+    uint64_t seq; /* The sequence of the message that is being moved. */
 };
 
 struct info_part {
@@ -168,7 +168,8 @@ static void next(struct mqtt_move *g)
 
 /* ---- the stream ---- */
 
-/* Its configuration, but for the subjects and how many messages each may have. */
+/* Writes the stream's configuration with the new subjects, and with `one_each` a limit of one message per
+ * subject. Returns false on failure. */
 static bool write_config(const struct mqtt_move *g, bool one_each, struct codec_out *out)
 {
     struct codec_json *p = malloc(sizeof *p);
@@ -226,7 +227,8 @@ static void update(struct mqtt_move *g, bool one_each)
     free(body.ptr);
 }
 
-/* None is left; the second round takes those that have come meanwhile. */
+/* Ends a round when no old message is left. The second round moves the messages that have arrived
+ * meanwhile. */
 static void end_round(struct mqtt_move *g)
 {
     char took[CODEC_DURATION_TEXT];
@@ -243,7 +245,8 @@ static void end_round(struct mqtt_move *g)
     update(g, true);
 }
 
-/* What the stream's information says; true: it is as new ones are. */
+/* Returns true if the STREAM.INFO response shows the new layout. Otherwise sets `*config` to a copy of the
+ * configuration, which the caller frees, or to NULL on failure. */
 static bool is_new(slice info, char **config)
 {
     size_t room = 2 * info.len + 1024;

@@ -13,41 +13,47 @@
 #define CACHE_MAX      ((size_t)128 << 20)
 #define CHECK_INTERVAL NS_PER_SECOND
 #define LOAD_STALL     (2 * NS_PER_SECOND)
-#define LAG_STALL      (NS_PER_SECOND / 2) /* after which a consumer that is behind is replaced */
-#define STREAM         "$MQTT_rmsgs"
+/* A lagging consumer that makes no progress for this long is replaced. */
+#define LAG_STALL (NS_PER_SECOND / 2)
+#define STREAM    "$MQTT_rmsgs"
 
-enum { QOS_MALFORMED = 3 }; /* such a message is never sent, but counted like the stream counts it */
+/* The QoS of a malformed message. It is never sent, but is counted so that `count` matches the stream. */
+enum { QOS_MALFORMED = 3 };
 
 enum { REMOVALS_KEPT = 32768, MARKERS_MAX = 65536, MARKERS_AT_ONCE = 4096 };
 
 struct mqtt_retained {
-    struct delivery_service service; /* first; receives the consumer's messages */
+    struct delivery_service service; /* Must be the first member. Receives the consumer's messages. */
     struct mqtt_account *account;
-    pthread_mutex_t lock; /* guards the rest */
+    pthread_mutex_t lock; /* Guards all members below. */
     struct mqtt_node *root;
-    size_t bytes;          /* of headers and payloads */
-    size_t count;          /* of messages */
+    size_t bytes;          /* The size of all headers and payloads in the index. */
+    size_t count;          /* The number of retained messages. */
     size_t storing;        /* publishes that JetStream has not confirmed */
-    uint64_t last_seq;     /* the highest that the consumer has delivered */
-    uint64_t deliveries;   /* by the consumer so far */
-    uint64_t stored_seq;   /* the highest that was confirmed to a publisher on this server */
+    uint64_t last_seq;     /* The highest stream sequence that the consumer has delivered. */
+    uint64_t deliveries;   /* The consumer sequence of the last delivery. */
+    uint64_t stored_seq;   /* The highest stream sequence that was confirmed to a publisher on this server. */
     uint64_t lagging_at;   /* 1 + last_seq at the last check, if the stream was ahead then; else 0 */
     uint64_t reloaded_for; /* the stream's last sequence when the last load began */
     uint64_t checks,
-        checked; /* the tickets of the last check that has begun, and that the index has passed */
-    uint64_t check_from, check_end; /* last_seq when that check began, and the stream's end that it found */
+        /* A check compares the index with the stream. `checks` is the ticket of the last check that has
+         * begun, and `checked` that of the last one that the index has passed. */
+        checked;
+    /* last_seq when the current check began, and the stream's last sequence as that check found it. */
+    uint64_t check_from, check_end;
     enum { CHECK_NONE, CHECK_ASKING, CHECK_FOLLOWING } check;
-    struct mqtt_node *removed[2]; /* the newer and the older removals; NULL: none */
-    size_t removals;              /* that have entered the first */
-    struct byte_buf markers;      /* the sequences of removal markers that this server has to delete */
-    size_t markers_due;           /* bytes at its front */
+    /* Two trees of remembered removals, the newer one first. Each may be NULL. */
+    struct mqtt_node *removed[2];
+    size_t removals;         /* The number of removals in removed[0]. */
+    struct byte_buf markers; /* the sequences of removal markers that this server has to delete */
+    size_t markers_due;      /* The bytes at the front of `markers` that are due for deletion. */
     int64_t checked_at, progress_at;
     int64_t first_expiry; /* ms of Unix time; 0: no message expires */
     uint32_t generation;  /* counts the loads */
     bool loading, suspect;
     bool has_unstored; /* a value in the index could not be stored; the next check reloads it */
     bool creating;     /* the request for the consumer is pending */
-    bool refused;      /* ... or has failed for a lasting reason */
+    bool refused;      /* The request for the consumer has failed with a permanent error. */
     struct sub *sub;
     char consumer[MQTT_NAME];
 };
@@ -58,7 +64,8 @@ static void set_message(struct mqtt_retained *r, struct mqtt_node *n, struct mqt
 {
     if (n->message != NULL) {
         uint64_t seq = n->message->seq;
-        n->message->replaced = m == NULL || seq == 0 || m->seq != seq; /* else it was only reloaded */
+        /* The same sequence means that the message was only reloaded. */
+        n->message->replaced = m == NULL || seq == 0 || m->seq != seq;
         r->bytes -= mqtt_message_size(n->message);
         r->account->host->retained_bytes -= n->message->payload.len;
         r->count--;
@@ -75,8 +82,8 @@ static void set_message(struct mqtt_retained *r, struct mqtt_node *n, struct mqt
         r->first_expiry = expiry;
 }
 
-/* The payloads of all accounts share a quarter of the memory limit. Dropping a small one would save little.
- */
+/* Returns true if the index may keep the message's payload. The payloads of all accounts share a quarter of
+ * the memory limit. Small payloads are exempt from that, because dropping them would save little. */
 static bool has_room(const struct mqtt_retained *r, const struct mqtt_message *m)
 {
     enum { SMALL_PAYLOAD = 256 };
@@ -113,9 +120,10 @@ static void apply(struct mqtt_retained *r, struct mqtt_node *n, uint64_t seq, st
         mqtt_message_drop(m);
         return;
     }
+    /* The old object stays, because sessions hold it and must see when it is replaced. */
     if (m != NULL && n->message != NULL && n->message->seq == seq && has_room(r, m) &&
         slice_eq(n->message->payload, m->payload))
-        mqtt_message_drop(m); /* sessions hold the present copy, and must see when it is replaced */
+        mqtt_message_drop(m);
     else
         set_message(r, n, within_cache(r, m));
     n->seq = seq;
@@ -131,7 +139,9 @@ struct mqtt_node *mqtt_retained_publish(struct mqtt_retained *r, slice subject, 
     struct mqtt_node *n = mqtt_tree_make(r->root, subject);
     if (n != NULL) {
         set_message(r, n, m);
-        n->in_use = true; /* until the consumer delivers it, so that older deliveries are recognized */
+        /* The node stays until the consumer delivers this message, so that older deliveries are
+         * recognized. */
+        n->in_use = true;
         n->storing++;
         r->storing++;
     }
@@ -162,7 +172,7 @@ void mqtt_retained_stored(struct mqtt_retained *r, struct mqtt_node *n, uint64_t
     pthread_mutex_unlock(&r->lock);
 }
 
-/* ---- removing many ---- */
+/* ---- bulk removals ---- */
 
 struct nodes {
     struct mqtt_node **items;
@@ -189,7 +199,8 @@ static void remove_if(struct mqtt_retained *r, bool (*unwanted)(const void *ctx,
         removed->items[removed->count++] = mqtt_message_ref(n->message);
         set_message(r, n, NULL);
         n->in_use = false;
-        mqtt_tree_prune(n); /* stops at the other nodes of the list, which still have their messages */
+        /* Pruning stops at the other nodes of the list, which still have their messages. */
+        mqtt_tree_prune(n);
     }
     free(found.items);
 }
@@ -294,8 +305,9 @@ size_t mqtt_retained_evict(struct mqtt_account *a, struct net_loop *l, uint32_t 
     return MARKERS_AT_ONCE - left;
 }
 
-/* The user who published the message on this server may not publish it any more. Nothing follows from a name
- * that the configuration lacks: it may be that of an auth callout's user, or have been changed. */
+/* Returns true if the user who published the message on this server may no longer publish it. A user name
+ * that the configuration lacks proves nothing: it may belong to an auth callout's user, or the user may have
+ * been renamed. */
 static bool lost_permission(const void *account, const struct mqtt_node *n)
 {
     const struct mqtt_account *a = account;
@@ -343,7 +355,8 @@ static bool was_not_loaded(const void *retained, const struct mqtt_node *n)
     return n->generation != ((const struct mqtt_retained *)retained)->generation;
 }
 
-/* The consumer has caught up: what it did not deliver is not in the stream any more. The lock is held. */
+/* Ends a load after the consumer has caught up. Removes the messages that it has not delivered, because they
+ * are no longer in the stream. The lock is held. */
 static void end_load(struct mqtt_retained *r)
 {
     struct mqtt_matches removed;
@@ -359,7 +372,7 @@ static void end_load(struct mqtt_retained *r)
 }
 
 struct marker {
-    struct net_task task; /* first */
+    struct net_task task; /* Must be the first member. */
     struct mqtt_account *account;
     uint64_t seq;
 };
@@ -372,8 +385,8 @@ static void delete_marker(struct net_task *task, struct net_loop *l)
 }
 
 /* A removal marker is deleted by the server that wrote it, or in another domain by every server. The
- * consumers of other servers get some seconds to read it. After an allocation failure it stays until the next
- * load. */
+ * consumers of other servers get some seconds to read it. After an allocation failure the marker stays until
+ * the next load. */
 static void plan_deletion(struct mqtt_retained *r, struct net_loop *l, uint64_t seq)
 {
     pthread_mutex_lock(&r->lock);
@@ -455,7 +468,8 @@ static void set_removal(struct mqtt_retained *r, slice subject, struct mqtt_mess
     r->removals++;
 }
 
-/* Returns the message, or with leaf connections also the removal marker. Otherwise returns NULL. */
+/* Decodes a delivery into a retained message. For a removal, it returns the marker if the server has leaf
+ * connections, and otherwise NULL. Also returns NULL on allocation failure. */
 static struct mqtt_message *decode(struct mqtt_account *a, slice subject, const struct message *m,
                                    const struct codec_ack_reply *ack)
 {
@@ -479,9 +493,9 @@ static struct mqtt_message *decode(struct mqtt_account *a, slice subject, const 
     return copy;
 }
 
-/* Returns a reference to a value or removal that has lost its place to an earlier one of another domain, or
- * may have: the index's, or `m` if a write of this server follows it in the stream. Otherwise returns NULL.
- * The lock is held. */
+/* Detects writes of two domains that have crossed. Returns a reference to a value or removal that an earlier
+ * write of another domain has replaced, or may replace. That is the index's current one, or `m` if a write of
+ * this server follows it in the stream. Otherwise returns NULL. The lock is held. */
 static struct mqtt_message *find_crossed(struct mqtt_retained *r, const struct mqtt_node *n,
                                          struct mqtt_message *m)
 {
@@ -501,7 +515,8 @@ static struct mqtt_message *find_crossed(struct mqtt_retained *r, const struct m
 /* The lock is held. */
 static void note_delivery(struct mqtt_retained *r, const struct codec_ack_reply *ack, int64_t now)
 {
-    r->suspect = r->suspect || ack->consumer_seq > r->deliveries + 1; /* A route has lost some. */
+    /* A gap means that deliveries were lost on a route. */
+    r->suspect = r->suspect || ack->consumer_seq > r->deliveries + 1;
     r->deliveries = ack->consumer_seq;
     r->last_seq = ack->stream_seq;
     r->progress_at = now;
@@ -599,7 +614,8 @@ static void on_consumer(void *ctx, const struct mqtt_reply *reply)
     free(ctx);
 }
 
-/* Moves the subscription to the new consumer and deletes the old one, at first that of an old Go server. */
+/* Moves the subscription to a new consumer and deletes the previous one. The first call deletes the consumer
+ * that an old Go server may have left. */
 static bool switch_consumer(struct load *load, struct net_loop *l, const char *token)
 {
     struct mqtt_account *a = load->account;
@@ -662,8 +678,8 @@ bool mqtt_retained_loading(struct mqtt_retained *r, int64_t now)
 
 /* ---- checking against the stream ---- */
 
-/* A single server knows all publishes. It only looks once a second for purges and restores, which consumers
- * do not report. */
+/* A single server sees all publishes. It checks the stream at most once a second, for purges and restores,
+ * which consumers do not report. */
 uint64_t mqtt_retained_ticket(struct mqtt_retained *r, int64_t now)
 {
     pthread_mutex_lock(&r->lock);
@@ -675,8 +691,8 @@ uint64_t mqtt_retained_ticket(struct mqtt_retained *r, int64_t now)
     return ticket;
 }
 
-/* The counts are comparable only while the index has seen everything that the stream has. The lock is held.
- */
+/* Returns true if the stream's info shows that the index must be reloaded. The message counts are comparable
+ * only while the index has seen everything that the stream has. The lock is held. */
 static bool disagrees(struct mqtt_retained *r, const struct mqtt_js_response *info)
 {
     uint64_t last = info->state.last_seq;
@@ -691,7 +707,8 @@ static bool disagrees(struct mqtt_retained *r, const struct mqtt_js_response *in
     return (level || emptied) && r->storing == 0 && r->stored_seq <= last && info->state.messages < r->count;
 }
 
-/* Without a stream to compare with, the index is the best that there is. */
+/* Handles the STREAM.INFO reply of a check. After a permanent error the check passes, because the index is
+ * then the best information available. */
 static void on_info(void *ctx, const struct mqtt_reply *reply)
 {
     struct mqtt_retained *r = ctx;

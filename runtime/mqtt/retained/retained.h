@@ -6,7 +6,9 @@
  *
  * Limits: an index keeps payloads of up to 128 MiB, and all indexes a quarter of the memory limit. Beyond
  * that a message is `partial`. With leaf connections the index remembers at least the last 32,768 removals,
- * as messages without a payload. */
+ * as messages without a payload.
+ *
+ * Tests: test_mqtt_edges, test_mqtt_cases, test_mqtt_ids, tests/scenarios/mqtt/mqtt_kept.scn */
 #ifndef MQTT_RETAINED_H
 #define MQTT_RETAINED_H
 
@@ -31,10 +33,10 @@ void mqtt_retained_load(struct mqtt_account *a, struct net_loop *l, uint64_t end
 /* Returns whether a load is under way and making progress. A SUBSCRIBE waits for it. */
 bool mqtt_retained_loading(struct mqtt_retained *r, int64_t now);
 
-/* Returns a ticket for the stream's contents of this moment. */
+/* Returns a ticket that stands for the stream's contents at this moment, for mqtt_retained_is_current. */
 uint64_t mqtt_retained_ticket(struct mqtt_retained *r, int64_t now);
-/* [loop l] Returns whether the index has those contents. Otherwise it works towards that, by requesting the
- * stream's info or replacing a consumer that is silent, and the caller asks again later. */
+/* [loop l] Returns whether the index has caught up with the ticket. If not, it requests the stream's info or
+ * replaces a silent consumer, and the caller checks again later. */
 bool mqtt_retained_is_current(struct mqtt_account *a, struct net_loop *l, uint64_t ticket);
 
 /* Applies a publish of this server, and returns the node to pass to mqtt_retained_stored when JetStream has
@@ -46,9 +48,9 @@ struct mqtt_matches {
     struct mqtt_message *
         *items; /* references, sorted by subject; the caller drops them and frees the array */
     size_t count, cap;
-    size_t total;      /* of the account */
-    uint64_t last_seq; /* of the stream, as far as this server knows */
-    bool failed;       /* some are missing after an allocation failure */
+    size_t total;      /* The number of retained messages in the account. */
+    uint64_t last_seq; /* The stream's last sequence, as far as this server knows. */
+    bool failed;       /* Some matches are missing because of an allocation failure. */
 };
 /* Fills *out with the messages that match `filter`, a subject with wildcards, or its parent
  * (mqtt_parent_of). */
@@ -68,8 +70,9 @@ bool mqtt_retained_is_from_here(const struct mqtt_host *h, slice hdr);
 
 /* [loop l] Deletes from the stream the removal markers that had arrived before the last call. */
 void mqtt_retained_delete_markers(struct mqtt_account *a, struct net_loop *l);
-/* [first loop] Deletes up to 4,096 values of other domains that lack this `seen` and were stored up to this
- * sequence, and returns their number. It leaves no markers, so a pull can bring them back. */
+/* [first loop] Deletes up to 4,096 retained messages of other domains whose `seen` differs from the argument
+ * and whose sequence is at most `through`. Returns their number. It leaves no removal markers, so a pull can
+ * bring them back. */
 size_t mqtt_retained_evict(struct mqtt_account *a, struct net_loop *l, uint32_t seen, uint64_t through);
 /* [loop l] Deletes the messages whose expiry interval has passed, from the index and the stream. */
 void mqtt_retained_expire(struct mqtt_account *a, struct net_loop *l);

@@ -3,7 +3,7 @@
 #include <midge/subject.h>
 #include <stdlib.h>
 
-/* Takes the token for a child of a node at `depth` off the front. */
+/* Removes the next token from `*rest` and returns it. At MQTT_TREE_DEPTH, all that remains is one token. */
 static slice take_token(slice *rest, uint32_t depth)
 {
     const uint8_t *dot = depth == MQTT_TREE_DEPTH ? NULL : memchr(rest->ptr, '.', rest->len);
@@ -51,10 +51,10 @@ void mqtt_tree_prune(struct mqtt_node *n)
     }
 }
 
-/* The tokens of a filter; an empty one stands for any. */
+/* The tokens of a filter. An empty token is a wildcard. */
 struct pattern {
     slice tokens[MQTT_TREE_DEPTH + 1];
-    uint32_t depth; /* of the deepest node that can match */
+    uint32_t depth; /* The depth of the deepest node that can match. */
 };
 
 static void read_pattern(slice filter, struct pattern *p)

@@ -13,18 +13,20 @@ enum { MQTT_TREE_DEPTH = 32 };
 
 /* The root is a node that starts as {.children = {.seed = random}}. */
 struct mqtt_node {
-    struct table_item link; /* first; among its parent's children */
+    struct table_item link; /* Must be the first member. Links the node into its parent's `children`. */
     struct table children;
     struct mqtt_node *parent;
     uint32_t depth;
     /* The rest belongs to retained.c. A node stays while it has a message or `in_use` is set. */
     bool in_use;
-    uint32_t storing;              /* publishes of this server that JetStream has not confirmed */
-    uint32_t generation;           /* of the load that last saw it */
-    uint64_t seq;                  /* of the newest change that was applied */
-    uint64_t deferred_seq;         /* of the newest change that arrived while `storing`; 0: none */
-    struct mqtt_message *message;  /* a reference; NULL: none is retained */
-    struct mqtt_message *deferred; /* a reference; NULL: that change is a removal */
+    uint32_t storing;    /* publishes of this server that JetStream has not confirmed */
+    uint32_t generation; /* The generation of the load that last saw this node. */
+    uint64_t seq;        /* The stream sequence of the newest change that was applied. */
+    /* The sequence of the newest change that arrived while `storing` was above 0, or 0. */
+    uint64_t deferred_seq;
+    struct mqtt_message *message; /* a reference; NULL: none is retained */
+    /* A reference to the message of `deferred_seq`, or NULL if that change is a removal. */
+    struct mqtt_message *deferred;
     uint8_t token[];
 };
 

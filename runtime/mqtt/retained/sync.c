@@ -1,13 +1,17 @@
-/* The peers of sync.h, the messages between them, and the wants of an edge server. */
+/* Finds the peers of sync.h, dispatches the messages between them, and maintains the wants of an edge server.
+ * A *want* is a subscription by which an edge server requests the retained messages that match a filter from
+ * its hub. */
 #include "mqtt/retained/sync_private.h"
 
 #include <midge/subject.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-#define HUB_MARK    MQTT_SYNC "hub" /* A hub subscribes to it, so that its leaf nodes find the connection. */
-#define INDEX_POLL  (NS_PER_SECOND / 200)
-#define STORE_DELAY (2 * NS_PER_SECOND) /* after which a live write is in the index */
+#define HUB_MARK   MQTT_SYNC "hub" /* A hub subscribes to it, so that its leaf nodes find the connection. */
+#define INDEX_POLL (NS_PER_SECOND / 200)
+#define STORE_DELAY                                                                         \
+    (2 * NS_PER_SECOND) /* The time after which a live write should have reached the index. \
+                         */
 #define WANT_RENEW  (60 * NS_PER_SECOND)
 #define FULL_RENEW  (3 * NS_PER_SECOND)
 #define WANT_LINGER (10 * WANT_RENEW)
@@ -24,8 +28,8 @@ static slice stamp_line(struct mqtt_stamp stamp, char out[MQTT_NAME])
     return slice_str(out);
 }
 
-/* Returns the time, which differs between two calls even if the clock has not advanced. It follows a step
- * back. */
+/* Returns the wall-clock time, made unique even if the clock has not advanced since the last call. If the
+ * clock has stepped back by a second or more, the result steps back too. */
 static int64_t unique_time(struct mqtt_sync *y)
 {
     int64_t now = env_wall_ns(y->loop->env), last = y->stamped_at, time;
@@ -35,7 +39,7 @@ static int64_t unique_time(struct mqtt_sync *y)
     return time;
 }
 
-/* A value is later than the one that it replaces, whatever the clocks say. */
+/* The new stamp is always later than that of the value that it replaces, even if the clocks differ. */
 void mqtt_sync_stamp(struct mqtt_sync *y, slice subject, struct codec_out *hdr)
 {
     char line[MQTT_NAME];
@@ -87,7 +91,7 @@ void sync_put_lines(slice hdr, struct mqtt_stamp stamp, struct byte_buf *out)
     buf_slice(out, SLICE_LIT("\r\n"));
 }
 
-/* A client whose SUBSCRIBE waits finds the value in the index. */
+/* A client whose SUBSCRIBE is still waiting is skipped, because it will find the value in the index. */
 void mqtt_sync_announce(struct mqtt_sync *y, struct delivery *d, slice subject, const struct message *stored)
 {
     struct byte_buf hdr = {0};
@@ -97,11 +101,13 @@ void mqtt_sync_announce(struct mqtt_sync *y, struct delivery *d, slice subject, 
     y->has_news = y->is_hub;
     bool is_queued = slice_starts(stored->hdr, SLICE_LIT(MQTT_SYNCED_HEAD SYNC_QUEUED));
     bool is_fetched = slice_starts(stored->hdr, SLICE_LIT(MQTT_SYNCED_HEAD SYNC_FETCHED));
-    /* A value that this domain could not store comes back. Its subscribers get it from the publisher. */
+    /* A pull can return a value that this domain has published but could not store. Local subscribers get
+     * that from the publisher. */
     if (slice_eq_str(mqtt_stamp_of(stored->hdr).domain, y->domain) && !is_queued &&
         !slice_starts(stored->hdr, SLICE_LIT(MQTT_SYNCED_HEAD SYNC_RESTORED)))
         return;
-    struct origin from = {.from = FROM_INTERNAL, .mqtt_copy = MQTT_COPY_STORED}; /* if the header has a QoS */
+    /* MQTT_COPY_STORED applies only if the header has a QoS. */
+    struct origin from = {.from = FROM_INTERNAL, .mqtt_copy = MQTT_COPY_STORED};
     buf_slice(&hdr, slice_str(is_queued ? "NATS/1.0\r\nNmqtt-Pub:1\r\n" : "NATS/1.0\r\n"));
     buf_slice(&hdr, SLICE_LIT(MQTT_RETAIN_LINE));
     sync_put_lines(stored->hdr, mqtt_stamp_of(stored->hdr), &hdr);
@@ -199,7 +205,8 @@ static bool survey_peer(void *ctx, struct table_link *item)
     return false;
 }
 
-/* A hub learns of its leaf nodes from their pulls. */
+/* Updates the peers and their links, and sends them "news" if there is any. A leaf node finds its hubs by
+ * HUB_MARK. A hub learns of its leaf nodes from their pulls. */
 static void survey(struct mqtt_sync *y)
 {
     char node[MQTT_HASH + 1];
@@ -216,7 +223,8 @@ static void survey(struct mqtt_sync *y)
         sync_send(p, "news", &(struct byte_buf){0});
 }
 
-/* A leaf node may return to another server of its hub, and then needs no marker for the first one. */
+/* A leaf node may reconnect to another server of its hub, so it keeps markers only while it has no leaf
+ * connection at all. */
 bool mqtt_sync_needs_markers(const struct mqtt_sync *y)
 {
     if (y == NULL || y->subs[0] == NULL)
@@ -261,8 +269,8 @@ uint64_t mqtt_sync_want(struct mqtt_sync *y, struct net_loop *l, slice filter)
     return ticket;
 }
 
-/* Makes or renews the want for the topic of an own value. It leaves half of the table to filters. A later
- * renewal makes a want that is missing. The lock is held. */
+/* Creates or renews the want for the topic of a value that was published here. Half of the table is reserved
+ * for filters. A later renewal creates any want that is missing. The lock is held. */
 static void want_own(struct mqtt_sync *y, struct net_loop *l, slice topic)
 {
     struct byte_buf subject = {0};
@@ -342,7 +350,8 @@ static bool is_own_value(const struct mqtt_sync *y, const struct mqtt_message *m
     return !sync_is_removal(m) && !mqtt_sync_is_foreign(y, m->hdr);
 }
 
-/* Makes the wants of the values that were published here before the start, or found no room in the table. */
+/* Creates the missing wants for values of this domain: those from before the server's start, and those for
+ * which the table had no room. */
 static bool want_own_values(struct mqtt_sync *y)
 {
     struct mqtt_matches *all = &y->renewal.values;
@@ -376,7 +385,7 @@ static bool renew_own_wants(struct mqtt_sync *y)
     return table_sweep_some(&y->wants, &y->renewal.cursor, &budget, renew_if_own, y);
 }
 
-/* Deletes the copies of other domains' values that no want matches. The lock is held. */
+/* Deletes the values of other domains that no want matches. The lock is held. */
 static void evict_copies(struct mqtt_sync *y)
 {
     struct mqtt_matches used = {.count = 0};
@@ -384,7 +393,7 @@ static void evict_copies(struct mqtt_sync *y)
     bool failed = false;
     for (const struct sync_peer *p = table_item_after(&y->peers, NULL); p != NULL;
          p = table_item_after(&y->peers, &p->item)) {
-        if (p->pull.state != PULL_NONE) /* A pull has marks of its own. */
+        if (p->pull.state != PULL_NONE) /* A running pull uses the `seen` field itself. */
             return;
     }
     mqtt_retained_collect(y->account->retained, SLICE_EMPTY, &used);
@@ -402,7 +411,7 @@ static void evict_copies(struct mqtt_sync *y)
 }
 
 /* Returns whether a renewal is due, and starts it. While the store lacks room, a want ends as soon as no
- * session renews it, and its values go with it. */
+ * session renews it, and its values are deleted. */
 static bool start_renewal(struct mqtt_sync *y)
 {
     int64_t now = y->loop->now;
@@ -437,7 +446,7 @@ static void end_renewal(struct mqtt_sync *y)
 }
 
 /* Takes a step of the renewal, if one is due, and returns whether more follow. The first renewal takes all
- * steps at once, so that no want of a client gets among the inherited ones. */
+ * steps at once, so that no client's want is counted as `inherited`. */
 static bool renew_wants(struct mqtt_sync *y)
 {
     static bool (*const steps[])(struct mqtt_sync *) = {
@@ -462,7 +471,8 @@ static bool renew_wants(struct mqtt_sync *y)
     return !has_ended;
 }
 
-/* While no link is up, the choice between all and the wants stays as it is. */
+/* Updates `fetched`, and subscribes to all retained topics while a hub does not reply to pulls. While no link
+ * is up, that choice stays as it is. */
 static void follow_hubs(struct mqtt_sync *y)
 {
     struct account *a = y->account->account;
@@ -488,7 +498,8 @@ static void follow_hubs(struct mqtt_sync *y)
 
 /* ---- the turn ---- */
 
-/* Sees the live writes that arrive here. It must draw none over a route or from a hub. */
+/* Subscribes to the live retained writes that arrive here. SUB_REMOTE keeps the subscription from attracting
+ * writes over a route or from a hub. */
 static struct sub *watch_writes(struct mqtt_sync *y)
 {
     struct sub *sub = sub_new(SLICE_LIT(MQTT_RETAINED_PREFIX ">"), SLICE_EMPTY, SLICE_EMPTY,
@@ -503,7 +514,8 @@ static struct sub *watch_writes(struct mqtt_sync *y)
     return NULL;
 }
 
-/* An account that uses another server's streams has nothing to compare. */
+/* Creates the subscriptions for the peers' messages, and returns whether it is listening. An account that
+ * uses another server's streams has nothing to synchronize. */
 static bool listen_to_peers(struct mqtt_sync *y)
 {
     struct mqtt_account *a = y->account;
@@ -576,7 +588,8 @@ void sync_send(const struct sync_peer *p, const char *verb, struct byte_buf *bod
 struct arrival {
     struct net_task task;
     struct mqtt_sync *sync;
-    struct mqtt_message *message; /* its subject is what follows the node, or the topic of a live write */
+    /* Its subject is the part after the node's hash, or the topic of a live write. */
+    struct mqtt_message *message;
     char node[MQTT_HASH + 1];
 };
 
@@ -601,7 +614,8 @@ static void run_arrival(struct net_task *task, struct net_loop *l)
 {
     struct arrival *a = CONTAINER_OF(task, struct arrival, task);
     struct sync_peer *p = a->sync->stopped || l->stopping ? NULL : peer_of(a->sync, a->node);
-    if (p != NULL && slice_eq_str(a->message->subject, "pull")) { /* It may come over a new connection. */
+    /* A pull may arrive over a new connection. */
+    if (p != NULL && slice_eq_str(a->message->subject, "pull")) {
         p->present_at = l->now;
         find_link(p);
     }
@@ -611,7 +625,8 @@ static void run_arrival(struct net_task *task, struct net_loop *l)
     free(a);
 }
 
-/* The stream may have been full or without a leader, and a publisher retries only in its own domain. */
+/* Starts a round of pulls if a peer's live write has not reached the index. The stream may have been full or
+ * without a leader, and a publisher retries only in its own domain. */
 static void check_write(void *ctx, const struct mqtt_reply *unused)
 {
     struct arrival *a = ctx;
@@ -702,7 +717,7 @@ void mqtt_sync_stop(struct mqtt_sync *y)
     net_disarm(y->loop, &y->timer);
 }
 
-/* The subscriptions go with the account. */
+/* The subscriptions are freed with the account. */
 void mqtt_sync_free(struct mqtt_sync *y)
 {
     if (y == NULL)

@@ -4,7 +4,7 @@
  * it may have missed: when the link returns, when such a write has not reached its index, and every five
  * minutes. Of two values or removals, the one with the later stamp wins (message.h). An edge server
  * (delivery/mqtt_edge.h) takes only the topics of its clients' filters and of its own values, and pulls
- * those of a new filter before its SUBACK. It takes all while a hub does not answer pulls.
+ * those of a new filter before its SUBACK. It takes all topics while a hub does not answer pulls.
  *
  * Owner thread: the first loop, unless a function is marked. `y` may be NULL: the server has no leaf
  * connections. */
@@ -25,15 +25,16 @@ void mqtt_sync_stop(struct mqtt_sync *y);
 /* Frees the state after the loops have ended. */
 void mqtt_sync_free(struct mqtt_sync *y);
 
-/* [loop l] Notes that a filter is in use, and returns a ticket for the next function. */
+/* [loop l] Records that a filter is in use, and returns a ticket for mqtt_sync_has_fetched. */
 uint64_t mqtt_sync_want(struct mqtt_sync *y, struct net_loop *l, slice filter);
 /* [loop l] Notes that this server retains a value on the topic. An edge server then follows the topic too,
  * because it would otherwise miss a removal, and offer the value to its hub again. */
 void mqtt_sync_own(struct mqtt_sync *y, struct net_loop *l, slice topic);
-/* [any] Notes that the index has been loaded, and may have more such values. Takes no lock. */
+/* [any] Records that the index has been loaded, and may therefore hold more values that were published in
+ * this domain. Takes no lock. */
 void mqtt_sync_note_load(struct mqtt_sync *y);
-/* [any] Returns whether the hub's values for the filters up to this ticket are stored, or cannot be had now.
- */
+/* [any] Returns whether the hub's values for the filters up to this ticket are stored, or are unavailable for
+ * now. */
 bool mqtt_sync_has_fetched(const struct mqtt_sync *y, uint64_t ticket);
 /* Returns whether removal markers must stay in the stream, because a link is down. */
 bool mqtt_sync_needs_markers(const struct mqtt_sync *y);
@@ -45,17 +46,17 @@ bool mqtt_sync_is_foreign(const struct mqtt_sync *y, slice hdr);
 /* [any] Returns whether the two values or removals are of different domains, and the first is the later one.
  */
 bool mqtt_sync_outranks(const struct mqtt_message *a, const struct mqtt_message *b);
-/* [any] Stores the value or removal again if one that it outranks has taken its place, as when the writes of
- * two domains cross on their link. Takes the reference. The log reports it if too many wait for that. */
+/* [any] Stores the value or removal again if an earlier one of another domain has replaced it, as when the
+ * writes of two domains cross on their link. Takes the reference. Logs a warning if too many values wait for
+ * this check. */
 void mqtt_sync_defend(struct mqtt_sync *y, struct mqtt_message *m);
-/* [any] Does that for a removal that this server is writing. The index never sees one that is replaced at
- * once.
- */
+/* [any] Like mqtt_sync_defend, for a removal that this server is writing. This is needed because the index
+ * never sees a removal that is replaced at once. */
 void mqtt_sync_own_removal(struct mqtt_sync *y, slice subject, slice hdr);
 /* [any] Logs that a will is about to replace a value that another domain has written since `connected`. */
 void mqtt_sync_warn_of_will(const struct mqtt_sync *y, slice subject, int64_t connected);
 /* [within the delivery of `stored`] Sends a value that a pull has brought to this server's MQTT subscribers,
- * which have missed it too, and has the peers notified. Does nothing for other values. */
+ * which have missed it too, and schedules a notification of the peers. Does nothing for other values. */
 void mqtt_sync_announce(struct mqtt_sync *y, struct delivery *d, slice subject, const struct message *stored);
 
 #endif

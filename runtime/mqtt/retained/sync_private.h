@@ -1,7 +1,8 @@
-/* sync_private.h: the state of sync.h. sync.c finds the peers, sync_pull.c asks them, and sync_serve.c
- * answers.
+/* sync_private.h: the state of sync.h. sync.c finds the peers, sync_pull.c pulls from them, and sync_serve.c
+ * serves their pulls.
  *
- * Messages go to MQTT_SYNC, the receiver's node and one of these. The connection names the sender.
+ * A message's subject consists of MQTT_SYNC, the receiver's node and one of the words below. The leaf
+ * connection identifies the sender. "uv" is an unsigned varint.
  *
  *   pull            uv id, the domain's hash, uv epoch, uv since, filters (each after its uv length)
  *   $MQTT.rmsgs.>   a value or removal of the answer
@@ -20,47 +21,49 @@
 
 /* One of these may follow MQTT_SYNCED_HEAD in a pulled value. It tells each server how to announce the value.
  */
-#define SYNC_FETCHED "Nmqtt-Synced-As:fetched\r\n" /* It is an old value that a new filter has asked for. */
-#define SYNC_QUEUED  "Nmqtt-Synced-As:queued\r\n"  /* It is a change, and gets a copy in $MQTT_msgs. */
+#define SYNC_FETCHED "Nmqtt-Synced-As:fetched\r\n" /* An existing value that was pulled for a new filter. */
+/* A change, which is also stored in $MQTT_msgs for the sessions. */
+#define SYNC_QUEUED "Nmqtt-Synced-As:queued\r\n"
 #define SYNC_RESTORED                                                                     \
     "Nmqtt-Synced-As:restored\r\n" /* It has QoS 0, and an earlier value had replaced it. \
                                     */
 
 enum { SYNC_PAGE = 256, SYNC_FILTERS = 256 };
-enum { SYNC_MORE = 1, SYNC_WHOLE = 2 /* the answer lists all that matches */ };
+enum { SYNC_MORE = 1, SYNC_WHOLE = 2 /* The response lists every value that matches. */ };
 
 /* The server at the other end of a leaf connection. */
 struct sync_peer {
-    struct table_item item; /* first; by node */
+    struct table_item item; /* Must be the first member. The key is `node`. */
     struct mqtt_sync *sync;
     uint64_t link;      /* the number of the connection; 0: there is none, or the peer does not listen */
-    int64_t present_at; /* when it last had one; 0: never */
+    int64_t present_at; /* When the peer last had a connection, or 0. */
     bool is_hub;
     bool answers; /* a round has been completed on this connection */
     /* The wants up to the serial `known` have been pulled. Each *round* pulls their changes after `since`. */
     uint64_t known, epoch, since;
     struct {
         bool is_open;
-        uint64_t done;       /* the serial that it has reached */
-        uint64_t epoch, seq; /* of its first answer */
+        uint64_t done;       /* The serial of the last want that the round has covered. */
+        uint64_t epoch, seq; /* The epoch and sequence in the round's first response. */
         int64_t next_at;
     } round;
-    int64_t retry_at; /* of a pull that has failed; 0: the last one has not */
+    int64_t retry_at; /* When a failed pull is retried, or 0 if the last pull has not failed. */
     struct {
         enum { PULL_NONE, PULL_PREPARING, PULL_ASKED, PULL_STORING } state;
         uint32_t id;
-        uint64_t ticket;  /* of this server's index */
-        uint64_t through; /* the last serial that it covers */
-        bool is_first;    /* its wants are new, so it is no part of a round */
+        uint64_t ticket;  /* The ticket for mqtt_retained_is_current on this server's index. */
+        uint64_t through; /* The serial of the last want that the pull covers. */
+        bool is_first;    /* The pull is the first for its wants, so it is not part of a round. */
         bool failed;
         uint8_t flags;
-        unsigned losses; /* the account's count at its start */
-        unsigned writes; /* that are pending */
+        unsigned losses; /* The value of mqtt_sync.losses when the pull began. */
+        unsigned writes; /* The number of writes in flight. */
         int64_t heard_at;
-        struct mqtt_matches own; /* an edge server's values for its filters, as of its start */
+        /* On an edge server: the local values that matched the pull's filters when it began. */
+        struct mqtt_matches own;
     } pull;
     struct {
-        struct byte_buf request; /* that waits for the index */
+        struct byte_buf request; /* The peer's pull request, while it waits for the index to be current. */
         uint64_t id, ticket;
         struct mqtt_matches values;
         size_t sent;
@@ -70,12 +73,12 @@ struct sync_peer {
 };
 
 struct mqtt_sync {
-    struct delivery_service service; /* first */
+    struct delivery_service service; /* Must be the first member. */
     struct mqtt_account *account;
     struct net_loop *loop;
     bool is_edge, is_hub, has_hub, has_one_hub;
     char domain[MQTT_HASH + 1];
-    pthread_mutex_t lock; /* guards the next two */
+    pthread_mutex_t lock; /* Guards `wants` and `serial`. */
     struct table wants;
     uint64_t serial;
     atomic_bool has_own_wants; /* every value that was published here has a want */
@@ -88,19 +91,20 @@ struct mqtt_sync {
     struct net_task kick;
     struct net_timer timer;
     struct table peers;
-    struct sync_peer self;   /* counts the writes of mqtt_sync_defend, and has no link */
+    /* A placeholder peer without a link, which counts the writes of mqtt_sync_defend. */
+    struct sync_peer self;
     atomic_uint defended;    /* values that wait in mqtt_sync_defend */
     struct table everything; /* the one want of an edge server whose hub does not answer */
     struct sub *subs[3];
-    atomic_uint watched; /* live writes of peers that have yet to be looked up in the index */
+    atomic_uint watched; /* The number of live writes of peers that have yet to be looked up in the index. */
     /* A renewal of the wants takes its parts in this order, in steps of a bounded size. */
     struct sync_renewal {
         enum { RENEWAL_NONE, RENEWAL_ADOPT, RENEWAL_MAKE, RENEWAL_KEEP, RENEWAL_END } part;
         bool is_full;
         int64_t before; /* The wants that were last used before this time end. */
         struct sublist_scan scan;
-        struct mqtt_matches values; /* that may lack a want */
-        uint64_t cursor;            /* in the table of wants */
+        struct mqtt_matches values; /* The values that may still lack a want. */
+        uint64_t cursor;            /* The position in the table of wants. */
     } renewal;
     int64_t renewed_at, survey_at;
     int64_t full_at;    /* when the store last had no room for a pulled value; 0: never */
@@ -112,14 +116,16 @@ struct mqtt_sync {
 
 /* Sends a message to the peer, and frees the body. */
 void sync_send(const struct sync_peer *p, const char *verb, struct byte_buf *body);
-/* Appends the header lines of a retained message with this stamp, and without those that steer a stream. */
+/* Appends this stamp and the header lines of a retained message, except its old stamp and the headers that
+ * control a stream. */
 void sync_put_lines(slice hdr, struct mqtt_stamp stamp, struct byte_buf *out);
 /* Returns whether `m` is NULL or a removal marker. */
 bool sync_is_removal(const struct mqtt_message *m);
-/* [any] Has the peers advanced soon. */
+/* [any] Schedules a turn on the first loop, which advances the exchanges with all peers. */
 void sync_kick(struct mqtt_sync *y);
 
-/* These two take the next steps, and return whether they wait for the index. */
+/* These take the next steps of a pull and of the response to one. They return true while they wait for the
+ * index. */
 bool sync_pull_advance(struct sync_peer *p);
 bool sync_answer_advance(struct sync_peer *p);
 /* These handle the peer's messages. */

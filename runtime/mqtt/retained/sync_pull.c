@@ -7,11 +7,13 @@
 #include <stdlib.h>
 
 #define ROUND_INTERVAL (300 * NS_PER_SECOND)
-#define PULL_TIMEOUT   (20 * NS_PER_SECOND) /* without a message of the answer */
+#define PULL_TIMEOUT   (20 * NS_PER_SECOND) /* The longest wait for the next message of a response. */
 #define RETRY_PAUSE    (5 * NS_PER_SECOND)
-#define FULL_PAUSE     (2 * RETRY_PAUSE)   /* in which an edge server evicts its unused copies */
-#define COPY_SETTLED   (5 * NS_PER_SECOND) /* after which the hub has stored a value that it has passed on */
-#define DEFENCE_PAUSE  (NS_PER_SECOND / 2)
+/* The pause after the store was full, in which an edge server evicts unused values of other domains. */
+#define FULL_PAUSE (2 * RETRY_PAUSE)
+/* The time after which the hub has stored a value that it has forwarded. */
+#define COPY_SETTLED  (5 * NS_PER_SECOND)
+#define DEFENCE_PAUSE (NS_PER_SECOND / 2)
 
 enum { PREFIX = sizeof MQTT_RETAINED_PREFIX - 1, DEFENCE_LOOKS = 60, DEFENDED_MAX = 8192 };
 
@@ -19,14 +21,16 @@ enum { PREFIX = sizeof MQTT_RETAINED_PREFIX - 1, DEFENCE_LOOKS = 60, DEFENDED_MA
 
 struct import {
     struct sync_peer *peer;
-    struct mqtt_message *message; /* with the stream's prefix */
+    struct mqtt_message *message; /* Its subject includes the stream's prefix. */
     const char *kind;             /* a header line of sync_private.h, or "" */
-    bool follows_marker;          /* which may have left the stream */
+    /* The write replaces a removal marker, which may have been deleted from the stream already. */
+    bool follows_marker;
 };
 
 static void on_stored(void *ctx, const struct mqtt_reply *r);
 
-/* The write replaces only the message that the index has shown. */
+/* Stores a pulled value. The write is conditional on the sequence `replaced`, which the index has shown.
+ * Returns false if it could not be sent. */
 static bool write_import(struct import *i, uint64_t replaced)
 {
     const struct mqtt_message *m = i->message;
@@ -44,7 +48,8 @@ static bool write_import(struct import *i, uint64_t replaced)
     return sent;
 }
 
-/* After a conflict the topic has a value that was published meanwhile. No retry would end a refusal. */
+/* Ends an import, and fails the pull if a retry could help. A conflict needs no retry, because a value was
+ * published on the topic meanwhile. A permanent refusal would only recur. */
 static void end_import(struct import *i, enum mqtt_outcome outcome)
 {
     struct sync_peer *p = i->peer;
@@ -92,8 +97,8 @@ static struct mqtt_message *find_successor(const struct import *i)
     return NULL;
 }
 
-/* Stores `m` on the import's topic for the sessions of this domain. It has QoS 1, because they may have got
- * the publisher's own copy too. */
+/* Stores `m` in $MQTT_msgs on the import's topic, for the sessions of this domain. It gets QoS 1, because
+ * they may also have received the publisher's original. */
 static bool write_copy(struct import *i, const struct mqtt_message *m, mqtt_reply_fn *done)
 {
     struct byte_buf subject = {0}, hdr = {0};
@@ -115,7 +120,8 @@ static void on_successor_queued(void *ctx, const struct mqtt_reply *r)
     end_import(ctx, outcome_of(ctx, r));
 }
 
-/* A newer value may have overtaken the copy. It is then repeated, so that sessions end with it. */
+/* A newer value may have overtaken the queued one. The newer value is then queued again, so that sessions
+ * receive it last. */
 static void on_queued(void *ctx, const struct mqtt_reply *r)
 {
     struct import *i = ctx;
@@ -249,15 +255,16 @@ static void end_defence(struct defence *d)
     free(d);
 }
 
-/* Several values of one topic can be defended at once, and an earlier one of the same domain may be stored
- * first. Equal contents are replaced too, since their stamp would give way to a third value. */
+/* Returns true if the defended value `m` must replace `old`. Several values of one topic can be defended at
+ * once, and an earlier one of the same domain may be stored first. Equal contents are replaced too, because
+ * their older stamp could lose against a third value. */
 static bool must_replace(const struct mqtt_message *m, const struct mqtt_message *old)
 {
     return mqtt_sync_outranks(m, old) ||
            (m->time > old->time && slice_starts(old->hdr, SLICE_LIT(MQTT_SYNCED_HEAD)));
 }
 
-/* Starts a write if the value has to be stored again. Returns whether another look is needed, because that
+/* Starts a write if the value has to be stored again. Returns whether another check is needed, because that
  * write or one of a client may change the topic. */
 static bool defend(struct mqtt_sync *y, const struct mqtt_message *m)
 {
@@ -296,7 +303,8 @@ static void run_defence(struct net_task *task, struct net_loop *l)
     look_again(CONTAINER_OF(task, struct defence, task), NULL);
 }
 
-/* Takes the reference, unless it returns false because too many wait or on allocation failure. */
+/* Queues `m` for `defend`, and takes the reference. Returns false, and leaves the reference with the caller,
+ * if too many values wait or on allocation failure. */
 static bool post_defence(struct mqtt_sync *y, struct mqtt_message *m)
 {
     struct defence *d = y->defended < DEFENDED_MAX ? malloc(sizeof *d) : NULL;
@@ -316,8 +324,8 @@ void mqtt_sync_defend(struct mqtt_sync *y, struct mqtt_message *m)
     mqtt_message_drop(m);
 }
 
-/* Hardly any removal crosses a write, so a burst of them causes no warning and leaves room for real
- * conflicts. */
+/* A removal rarely crosses a write. So removals may use only half of the queue, which leaves room for real
+ * conflicts, and an excess causes no warning. */
 void mqtt_sync_own_removal(struct mqtt_sync *y, slice subject, slice hdr)
 {
     struct mqtt_message *m =
@@ -331,8 +339,9 @@ void mqtt_sync_own_removal(struct mqtt_sync *y, slice subject, slice hdr)
 
 /* ---- values that the hub no longer has ---- */
 
-/* An edge server's copy of a value that its only hub does not list was removed there. The marker is older
- * than the value, which can therefore come back. Removes a page of such copies. */
+/* Removes up to a page of an edge server's foreign values that its only hub no longer lists, and has
+ * therefore removed. Each marker is stamped just before its value, so a later pull can bring the value
+ * back. */
 static void remove_unlisted(struct sync_peer *p)
 {
     const struct mqtt_sync *y = p->sync;
@@ -359,7 +368,7 @@ static void remove_unlisted(struct sync_peer *p)
     }
 }
 
-/* ---- asking ---- */
+/* ---- pull requests ---- */
 
 static uint64_t last_serial(struct mqtt_sync *y)
 {
@@ -375,7 +384,8 @@ static void put_filter(struct byte_buf *body, slice filter)
     buf_slice(body, filter);
 }
 
-/* Appends the next wants after one serial and up to another. Returns the last serial that it has covered. */
+/* Appends the filters of the next wants whose serial is above `after` and at most `last`. Returns the last
+ * serial that it has covered. */
 static uint64_t put_wants(struct sync_peer *p, uint64_t after, uint64_t last, struct byte_buf *body)
 {
     struct mqtt_sync *y = p->sync;
@@ -402,7 +412,7 @@ static uint64_t put_wants(struct sync_peer *p, uint64_t after, uint64_t last, st
     return first + n - 1;
 }
 
-/* New wants go first, because a SUBSCRIBE waits for them. */
+/* Sends a pull request. New wants go first, because a SUBSCRIBE waits for them. */
 static void ask(struct sync_peer *p)
 {
     struct mqtt_sync *y = p->sync;

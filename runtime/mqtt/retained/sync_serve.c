@@ -53,8 +53,9 @@ static void send_page(struct sync_peer *p)
         mqtt_matches_free(values);
 }
 
-/* A leaf node's copies of other domains' values may be outdated, so it offers its hub only its own. A peer
- * that has pulled before has its own values. */
+/* Returns true if the value belongs in the response to this peer. A leaf node offers its hub only its own
+ * values, because those of other domains may be outdated. A peer that has pulled before gets only the changes
+ * since then, without the values of its own domain. */
 static bool is_offered(const struct sync_peer *p, const struct mqtt_message *m, slice asker, uint64_t since)
 {
     const struct mqtt_sync *y = p->sync;
@@ -80,7 +81,8 @@ static void select_values(struct sync_peer *p, slice asker, uint64_t since)
     size_t kept = 0;
     for (size_t i = 0; i < all->count; i++) {
         struct mqtt_message *m = all->items[i];
-        bool is_unfit = m->partial || m->hdr.len == 0; /* The second is in the format of old Go servers. */
+        /* A message without headers is in the format of old Go servers. */
+        bool is_unfit = m->partial || m->hdr.len == 0;
         p->answer.is_whole &= !is_unfit;
         if (!is_unfit && is_offered(p, m, asker, since))
             all->items[kept++] = m;
@@ -98,7 +100,8 @@ static void select_values(struct sync_peer *p, slice asker, uint64_t since)
     }
 }
 
-/* Servers of one domain share their stream, and get an empty answer. */
+/* Selects the values for a pull request and sends the first page. A server of the same domain shares this
+ * server's stream, and gets an empty response. */
 static void start_answer(struct sync_peer *p, struct byte_reader r)
 {
     const struct mqtt_sync *y = p->sync;

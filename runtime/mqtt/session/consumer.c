@@ -20,7 +20,8 @@ static void put_filter_subject(const struct mqtt_feed *f, struct codec_json_writ
     bool pubrel = f->kind == MQTT_FEED_PUBREL;
     codec_out_put(&subject, pubrel ? SLICE_LIT("$MQTT.out.pubrel.") : SLICE_LIT("$MQTT.msgs."));
     codec_out_put(&subject, pubrel ? slice_str(f->session->hash) : mqtt_feed_subject(f));
-    /* No filter at all would select every message, so an allocation failure leaves one that is refused. */
+    /* An empty filter would select every message, so after an allocation failure an invalid filter is
+     * written, which JetStream refuses. */
     codec_json_put_string(w, "filter_subject",
                           codec_out_ok(&subject) ? codec_out_slice(&subject) : SLICE_LIT("."));
     free(subject.ptr);
@@ -52,7 +53,8 @@ void mqtt_feed_write_config(const struct mqtt_feed *f, bool brief, struct codec_
         codec_json_put_int(w, "inactive_threshold", c->inactive);
     if (!brief)
         codec_json_put_int(w, "num_replicas", 0);
-    if (f->shared) /* one pull request of each member, and one that a closed connection may have left */
+    /* Allows for one pull request of each member, and one that a closed connection may have left. */
+    if (f->shared)
         codec_json_put_int(w, "max_waiting", 65536);
     if (c->in_memory)
         codec_json_put_bool(w, "mem_storage", true);
@@ -113,7 +115,7 @@ static void take_info(struct mqtt_feed *f, const struct mqtt_js_response *info)
     if (s->uncertain && f->listener == NULL)
         f->maybe_sent = info->delivered.stream_seq;
     f->next_delivery = info->delivered.consumer_seq + 1;
-    /* A connected feed is checked after a gap, when deliveries may be under way: it is always rewound. */
+    /* A connected feed is checked after a gap, when deliveries may be in flight, so it is always rewound. */
     bool rewind = !f->shared && (info->num_ack_pending > 0 || f->listener != NULL);
     f->state = rewind ? MQTT_FEED_REWIND : MQTT_FEED_READY;
     if (f->listener != NULL)
@@ -134,7 +136,8 @@ static void on_info(struct mqtt_session *s, void *ctx, struct mqtt_js_response *
         f->was_lost = !s->queue_left; /* Otherwise a conversion has yet to create it. */
         f->consumer->start = f->was_lost ? 0 : f->consumer->start;
     } else if (f->shared && answer->error.err_code == MQTT_JS_PENDING_LIMIT && f->consumer->max_pending > 1) {
-        f->consumer->max_pending /= 2; /* until the limit of the account or the server allows it */
+        /* Halves the value until the limit of the account or the server allows it. */
+        f->consumer->max_pending /= 2;
     } else if (!mqtt_response_has(answer, answer->has_config)) {
         fail(f, answer);
         return;
@@ -154,7 +157,8 @@ static void on_orphan_deleted(struct mqtt_session *s, void *ctx, struct mqtt_js_
     mqtt_feed_requested(f, true);
 }
 
-/* A consumer is in the record before it is created, so no session uses one that the record lacks. */
+/* Deletes a consumer that was created late if the session record no longer names it. A consumer enters the
+ * record before it is created, so no session uses a consumer that the record lacks. */
 static void on_record(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     struct mqtt_feed *f = ctx;
@@ -167,7 +171,8 @@ static void on_record(struct mqtt_session *s, void *ctx, struct mqtt_js_response
         mqtt_feed_requested(f, true);
 }
 
-/* A late creation may follow the deletion by a server that has taken the session over meanwhile. */
+/* Another server may have taken the session over and deleted the consumer before a late creation took effect.
+ * After such a creation, the record is checked. */
 static void on_created(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     struct mqtt_feed *f = ctx;
@@ -263,7 +268,8 @@ static void look_again(void *ctx, const struct mqtt_reply *unused)
     mqtt_session_settle(s);
 }
 
-/* A notice that stays for five seconds was left by a crash. */
+/* Creates the group's consumer once no member has announced its deletion. A notice that stays for five
+ * seconds was left by a crash, and is purged. */
 static void on_notice(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     enum { POLLS_MAX = 100 };
@@ -297,7 +303,8 @@ static void join(struct mqtt_feed *f)
     ask_group(f, GROUP_WRITE, MEMBER, f->session->hash, on_joined);
 }
 
-/* Also after another member was found: an earlier attempt of this session may have left its notice. */
+/* Removes this session's notice. That is also needed if another member was found, because an earlier attempt
+ * may have left a notice. */
 static void withdraw_notice(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     if (answer->has_error && answer->outcome != MQTT_ABSENT)
@@ -314,7 +321,8 @@ static void on_second_look(struct mqtt_session *s, void *ctx, struct mqtt_js_res
         withdraw_notice(s, ctx, answer);
 }
 
-/* A full store takes no new member either, and the deletion makes room. */
+/* The deletion continues if a full store has refused the notice: that store accepts no new member either, and
+ * the deletion makes room. */
 static void on_noticed(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     (void)s;

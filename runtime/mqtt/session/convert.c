@@ -1,6 +1,7 @@
 /* Converts a session between its two forms: a consumer for each filter, and one queue.
  *
- * Both directions take the same steps, and whoever loads the record next continues an interrupted run:
+ * Both directions take the same steps, and the next login or reaper that loads the record continues an
+ * interrupted run:
  *
  *   1. Read the positions of the present form.
  *   2. Save the record with the new form at those positions. It still names the old form as a leftover.
@@ -159,8 +160,8 @@ static void return_to_queue(struct mqtt_session *s)
     mqtt_session_then(s, save);
 }
 
-/* The open PUBRELs of a Go server are only in its consumer, so such a session waits until its client has
- * completed them. */
+/* Chooses the next step of the conversion. A Go server keeps open PUBRELs only in their consumer, so such a
+ * session is not converted until its client has completed them. */
 static void decide(struct mqtt_session *s)
 {
     enum mqtt_form form = mqtt_session_form(s);

@@ -12,7 +12,8 @@ enum { BITS = 8192, HASHES = 3 };
 struct mqtt_crossing {
     struct net_timer timer;
     uint64_t seed;
-    uint8_t live[BITS / 8]; /* under the outbox's lock */
+    /* A Bloom filter of the subjects of live messages, guarded by the outbox's lock. */
+    uint8_t live[BITS / 8];
 };
 
 void mqtt_crossing_note_live(struct mqtt_crossing *x, slice subject)
@@ -106,7 +107,8 @@ void mqtt_crossing_watch(struct mqtt_session *s, struct mqtt_filter *f)
         return;
     bool is_running = mqtt_of(s->client)->crossing != NULL;
     f->crossed_after = mqtt_retained_last_seq(s->account->retained);
-    f->looks_left = is_running ? 3 : 2; /* A running timer may be due at once. */
+    /* A running timer may fire at once, so the filter gets one more check. */
+    f->looks_left = is_running ? 3 : 2;
     if (is_running)
         return;
     struct mqtt_crossing *x = calloc(1, sizeof *x);

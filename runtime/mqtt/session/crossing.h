@@ -2,24 +2,24 @@
  *
  * Another server may publish a retained message before it knows of the new filter, while its write reaches
  * the stream only after the SUBSCRIBE has read the values. If the message or the filter has QoS 0, no stored
- * copy arrives either. So the session looks at the index again, and sends the newer values of the topics on
+ * copy arrives either. So the session checks the index again, and sends the newer values of the topics on
  * which it has had no live message.
  *
- * The first look, within a second or two, notes the index's sequence. The second look comes a second later,
+ * The first check, within a second or two, notes the index's sequence. The second check comes a second later,
  * so that the live copies of those values have arrived. The topics of live messages are kept in a Bloom
- * filter. An error of that filter omits a value, and never repeats one. A server that is alone does none of
- * this. */
+ * filter. A false positive of that filter omits a value, and never repeats one. A server that is alone does
+ * none of this. */
 #ifndef MQTT_CROSSING_H
 #define MQTT_CROSSING_H
 
 #include "mqtt/session/session.h"
 
-/* [loop] Plans both looks for a filter whose retained messages have just been queued. An allocation failure
- * closes the connection. */
+/* [loop] Schedules both checks for a filter whose retained messages have just been queued. An allocation
+ * failure closes the connection. */
 void mqtt_crossing_watch(struct mqtt_session *, struct mqtt_filter *);
 /* [any loop, under the lock of the client's outbox] Notes a live message. */
 void mqtt_crossing_note_live(struct mqtt_crossing *, slice subject);
-/* [loop] Cancels the looks, if there are any. Call it before the session gives up its client. */
+/* [loop] Cancels the pending checks, if there are any. Call it before the session releases its client. */
 void mqtt_crossing_end(struct mqtt_session *);
 
 #endif

@@ -9,9 +9,10 @@
 #include <midge/headers.h>
 #include <stdlib.h>
 
-#define HEAD_MAX   13   /* type, length, length of the topic, id, length of the properties */
+/* Bytes for the type, remaining length, topic length, packet id and property length. */
+#define HEAD_MAX   13
 #define SHARE_MIN  8192 /* larger payloads are not copied */
-#define ALIAS_ROOM 5    /* an alias, and what it may add to the lengths */
+#define ALIAS_ROOM 5    /* Bytes for an alias property, and for the growth of the length fields. */
 
 static size_t put_length(uint8_t *out, size_t n)
 {
@@ -28,7 +29,7 @@ static int64_t now_ms(const struct client *c)
     return mqtt_wall_ns(mqtt_of(c)->host) / 1000000;
 }
 
-/* What stands in a PUBLISH of MQTT 5, without its alias. */
+/* Encodes the MQTT 5 properties of a PUBLISH, except its topic alias. */
 static void put_properties(const struct client *to, const struct mqtt_out *p, struct codec_out *out)
 {
     const struct codec_mqtt_property id = {
@@ -38,10 +39,11 @@ static void put_properties(const struct client *to, const struct mqtt_out *p, st
         mqtt_property_put(out, &id);
     codec_out_put(out, p->ids);
     if (!codec_out_ok(out))
-        out->len = 0; /* without them rather than not at all */
+        out->len = 0; /* After an allocation failure, the message is sent without properties. */
 }
 
-/* True: the alias says the topic. The outbox's lock is held. */
+/* Appends a topic alias, if one is to be used. Returns true if the client knows the alias, so that the topic
+ * can be omitted. The outbox's lock is held. */
 static bool put_alias(struct client *to, slice subject, struct codec_out *out)
 {
     struct mqtt *m = mqtt_of(to);
@@ -59,11 +61,11 @@ static bool put_alias(struct client *to, slice subject, struct codec_out *out)
     return false;
 }
 
-/* A PUBLISH but for its payload. */
+/* The parts and sizes of a PUBLISH, apart from its payload. */
 struct head {
-    struct codec_out more; /* properties; to be freed */
-    size_t topic;          /* length */
-    size_t rest;           /* "remaining length" */
+    struct codec_out more; /* The encoded properties, which the caller frees. */
+    size_t topic;          /* The length of the topic. */
+    size_t rest;           /* The packet's Remaining Length. */
 };
 
 static void measure(struct head *h, const struct mqtt_out *p, bool v5)
@@ -73,7 +75,7 @@ static void measure(struct head *h, const struct mqtt_out *p, bool v5)
               p->payload.len;
 }
 
-/* false: the packet is longer than the client takes. */
+/* Computes the head of a PUBLISH. Returns false if the packet exceeds the client's maximum packet size. */
 static bool plan(struct client *to, const struct mqtt_out *p, struct head *h)
 {
     uint32_t most = mqtt_of(to)->max_packet;
@@ -125,7 +127,7 @@ static bool put_publish(struct client *to, const struct mqtt_out *p, struct body
         shared = NULL;
     uint8_t *at = outbox_room(o, HEAD_MAX + h.topic + h.more.len + (shared != NULL ? 0 : p->payload.len));
     if (at == NULL) {
-        outbox_touch(o, t); /* its owner learns that there is no memory */
+        outbox_touch(o, t); /* The outbox's owner thus learns of the allocation failure. */
         free(h.more.ptr);
         return true;
     }
@@ -141,8 +143,8 @@ static bool put_publish(struct client *to, const struct mqtt_out *p, struct body
     return true;
 }
 
-/* A death says when it happened: the copy for this client alone is changed. false: nothing was to be changed.
- */
+/* Sends this client a Sparkplug death message whose timestamp is set to now. Returns false and sends nothing
+ * if the payload cannot be rewritten. Otherwise `*fits` receives the result of put_publish. */
 static bool put_death(struct client *to, const struct mqtt_out *p, struct touched *t, bool *fits)
 {
     uint8_t *payload = malloc(p->payload.len + SPARKPLUG_DEATH_ROOM);
@@ -236,13 +238,13 @@ void mqtt_note_declined(struct client *member)
             (unsigned long long)member->cid, (unsigned long long)count);
 }
 
-/* ---- what comes on the filter itself: QoS 0 ---- */
+/* ---- live messages on the filter's own subscription: QoS 0 ---- */
 
 static bool is_for(const struct sub *sub, const struct origin *from, const struct message *m)
 {
     slice subject = message_shown(m);
     if (from->from == FROM_INTERNAL && begins(m->reply, "$JS.ACK."))
-        return false; /* a consumer of somebody else */
+        return false; /* This is a JetStream consumer's delivery for another client. */
     if ((sub->max & MQTT_NO_LOCAL) && from->self == (const void *)sub->target)
         return false;
     if ((sub->flags & MQTT_SUB_RESERVED) && subject.ptr[0] == '$')
@@ -250,8 +252,8 @@ static bool is_for(const struct sub *sub, const struct origin *from, const struc
     return !(sub->flags & MQTT_SUB_STORED) || !mqtt_copy_exists(from, m);
 }
 
-/* Returns whether this subscription sends the one copy for all matching filters, and adds their options to
- * `p`. The outbox's lock is held. */
+/* A message is sent once, even if several filters match. Returns whether this subscription is the one that
+ * sends it, and adds the options of all matching filters to `p`. The outbox's lock is held. */
 static bool speaks_for_all(struct mqtt_session *s, const struct sub *sub, bool own, bool has_copy,
                            struct mqtt_out *p, struct codec_out *ids)
 {

@@ -1,4 +1,5 @@
-/* Feeds: their lifetime, the order of their requests to JetStream, and what their consumers deliver. */
+/* Feeds: their lifetime, the order of their requests to JetStream, and the handling of their consumers'
+ * deliveries. session.h defines a feed. */
 #include "mqtt/session/session.h"
 
 #include "base/pull_cancel.h"
@@ -15,17 +16,17 @@
 #define PULL_EXPIRY  (4 * NS_PER_SECOND)
 
 enum {
-    REQUESTS_MAX = 64, /* of one session at a time */
+    REQUESTS_MAX = 64, /* Open requests of one session. */
     PULL_MAX = 32,     /* messages of one pull request */
-    /* Each member keeps to its own window, so the group's limit only has to leave room beside stuck members.
-     */
+    /* max_ack_pending of a shared subscription's consumer. Each member keeps to its own window, so this only
+     * has to leave room beside members that are stuck. */
     GROUP_PENDING_MAX = 1 << 17,
-    FEED_BYTES = 120, /* of the record, beside the subject */
+    FEED_BYTES = 120, /* Bytes that a feed takes in the session record, without its subject. */
 };
 
 /* The target of the subscription to a feed's deliveries. Other loops use it until its epoch has passed. */
 struct mqtt_listener {
-    struct delivery_service service; /* first */
+    struct delivery_service service; /* Must be the first member. */
     struct epoch_node dead;
     struct mqtt_feed *feed; /* a reference */
     struct sub *sub;
@@ -38,7 +39,8 @@ slice mqtt_feed_subject(const struct mqtt_feed *f)
     return f->kind == MQTT_FEED_PARENT ? mqtt_parent_of(f->filter->subject) : f->filter->subject;
 }
 
-/* All members of a group find its consumer by its name: two hashes, so that no other group can have it. */
+/* Names the consumer of a shared subscription, which all members find by that name. It has two hashes, so
+ * that it does not collide with another group's. */
 static void name_group(struct mqtt_feed *f)
 {
     char first[MQTT_HASH + 1], second[MQTT_HASH + 1];
@@ -72,7 +74,7 @@ static void new_consumer(struct mqtt_feed *f)
     }
 }
 
-/* The list in which the session has the feed, apart from its filter; NULL: none. */
+/* Returns the session's list that holds the feed, or NULL if only its filter refers to it. */
 static struct mqtt_feed **list_of(const struct mqtt_feed *f)
 {
     struct mqtt_session *s = f->session;
@@ -179,7 +181,7 @@ static bool needs_request(const struct mqtt_feed *f)
 static void start_requests(struct mqtt_session *s)
 {
     if (s->starting_requests)
-        return; /* a request has failed at once, inside the loop below */
+        return; /* This is a nested call: a request in the loop below has failed at once. */
     s->starting_requests = true;
     while (s->requests != NULL && s->open_requests < REQUESTS_MAX) {
         struct mqtt_feed *f = s->requests;
@@ -261,7 +263,8 @@ static void pull(struct mqtt_feed *f, uint32_t batch)
                         slice_str(body));
 }
 
-/* A subscriber of `#` on this server would keep the request alive at a consumer on another. */
+/* Cancels the pull request explicitly. Otherwise a subscriber of `#` on this server would keep it alive at a
+ * consumer on another server. */
 static void cancel_pull(const struct mqtt_feed *f)
 {
     char subject[2 * MQTT_NAME], body[2 * MQTT_NAME];
@@ -289,14 +292,14 @@ static void use_credit(struct mqtt_feed *f, uint32_t used)
 
 /* ---- deliveries ---- */
 
-/* A delivery on its way to the session's loop. */
+/* A delivery that is posted to the session's loop. */
 struct arrival {
     struct net_task task;
     struct mqtt_feed *feed;   /* a reference */
     struct mqtt_entry *entry; /* NULL: the status message that ends a pull request */
     uint64_t consumer_seq, delivered, pending;
     bool timed_out; /* the status is 408 */
-    bool withheld;  /* it is a placeholder */
+    bool withheld;  /* The delivery is a placeholder for a message that a leaf connection has withheld. */
 };
 
 /* A route can lose deliveries. The later ones are then ignored, and the consumer is rewound. */

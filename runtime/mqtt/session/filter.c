@@ -1,6 +1,6 @@
 /* A session's filters. Each is a NATS subscription of the connection, for messages of QoS 0, and with QoS 1
- * or 2 also a part of the session's queue or a feed of its own. A filter that ends in "#" has a second one of
- * each for its parent. */
+ * or 2 also a part of the session's queue or a feed of its own. A filter that ends in "#" has a second
+ * subscription and a second part or feed for its parent topic. */
 #include "mqtt/session/session.h"
 #include "delivery/mqtt_warnings.h"
 
@@ -8,7 +8,7 @@
 #include <midge/subject.h>
 #include <stdlib.h>
 
-enum { FILTER_BYTES = 40 }; /* of the record, beside the subject */
+enum { FILTER_BYTES = 40 }; /* Bytes that a filter takes in the session record, without its subject. */
 
 /* ---- the connection's subscriptions ---- */
 
@@ -120,7 +120,8 @@ static slice part_of(const struct mqtt_filter *f, size_t part)
     return part == 0 ? f->subject : mqtt_parent_of(f->subject);
 }
 
-/* Moves a part of `heir` back to a part of `old`. Returns false on allocation failure. */
+/* Makes a part of `heir` take over the undelivered messages of a part of `old`, by moving its position back.
+ * Returns false on allocation failure. */
 static bool inherit(struct mqtt_session *s, struct mqtt_filter *heir, size_t part,
                     const struct mqtt_filter *old, size_t old_part)
 {
@@ -141,7 +142,7 @@ static bool inherit(struct mqtt_session *s, struct mqtt_filter *heir, size_t par
     return true;
 }
 
-/* The heirs are younger filters. An older one has the messages already. */
+/* Only filters that started later inherit messages. An older filter has them in its queue already. */
 void mqtt_filter_bequeath(struct mqtt_session *s, struct mqtt_filter *f)
 {
     enum { INHERITED_MAX = 128 << 10 }; /* bytes that one filter may add to the record */
@@ -332,5 +333,5 @@ size_t mqtt_filter_key_bytes(slice key)
     struct codec_out counter = codec_out_on(NULL, 0);
     struct codec_json_writer w = codec_json_writer_on(&counter);
     codec_json_string(&w, key);
-    return counter.len - 2; /* its quotes */
+    return counter.len - 2; /* The two quotes do not count. */
 }

@@ -44,7 +44,7 @@ void mqtt_link_ack(struct mqtt_account *a, struct net_loop *l, const struct queu
     char subject[MQTT_NAME];
     struct byte_buf body = {0};
     queue_ack_write(&body, ack);
-    if (!body.failed) /* The queue's next probe asks for it again. */
+    if (!body.failed) /* After an allocation failure, the queue's next probe requests the ack again. */
         mqtt_publish_internal(a, l, mqtt_link_subject(a, "ack", subject), SLICE_EMPTY, buf_view(&body));
     buf_free(&body);
 }
@@ -111,7 +111,7 @@ void mqtt_link_tick(struct mqtt_account *a, struct net_loop *l)
 struct arrival {
     struct net_task task;
     struct mqtt_account *account;
-    struct mqtt_session *session; /* a reference; NULL: it is not open here */
+    struct mqtt_session *session; /* A reference to the session, or NULL if it is not open on this server. */
     struct mqtt_delivery delivery;
     uint8_t name[QUEUE_NAME];
 };
@@ -119,7 +119,7 @@ struct arrival {
 static void run_arrival(struct net_task *task, struct net_loop *l)
 {
     struct arrival *a = CONTAINER_OF(task, struct arrival, task);
-    if (a->session == NULL) { /* The queue has missed that its session left. */
+    if (a->session == NULL) { /* The queue has not learned that its session has left. */
         mqtt_link_ack(a->account, l,
                       &(struct queue_ack){.name = slice_make(a->name, QUEUE_NAME),
                                           .ticket = a->delivery.ticket,
@@ -140,7 +140,8 @@ static void run_notice(struct net_task *task, struct net_loop *l)
     free(a);
 }
 
-/* [any loop] The leader has stepped down. If the notice is not taken, the next tick finds that out. */
+/* [any loop] Handles the notice that the leader has stepped down. If the notice is dropped, the next tick
+ * detects the change. */
 static enum delivery_verdict take_notice(struct mqtt_account *account)
 {
     struct arrival *a = malloc(sizeof *a);
@@ -161,7 +162,8 @@ static struct mqtt_session *find_session(struct mqtt_account *a, slice hash)
     return s;
 }
 
-/* [any loop] A delivery that is not taken leaves a gap, which its session repairs. */
+/* [any loop] Posts a delivery to its session's loop. A dropped delivery leaves a gap, which the session
+ * repairs. */
 static enum delivery_verdict take(struct delivery_service *service, struct delivery *d, struct origin *from,
                                   struct message *m)
 {

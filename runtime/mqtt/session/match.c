@@ -1,4 +1,4 @@
-/* Finds the filters of a session that match a message, so that the client gets one copy for all of them.
+/* Finds the filters of a session that match a message, so that the client gets the message only once.
  * Publishers do that on their own loops, so the connection's outbox lock guards `session.matcher` and the
  * members of a filter that they read. */
 #include "mqtt/session/session.h"
@@ -88,7 +88,7 @@ struct search {
     uint64_t seq;
     bool own; /* The session itself has published the message. */
     struct mqtt_match *found;
-    struct codec_out *ids; /* NULL: they are not wanted */
+    struct codec_out *ids; /* Receives the subscription identifiers. May be NULL. */
 };
 
 static bool on_match(void *search, void *filter)

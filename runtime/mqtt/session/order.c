@@ -1,9 +1,9 @@
 /* Keeps a live message from overtaking the stored and retained ones that its session has yet to send.
  *
  * While `order.ahead` is not 0, publishers post their messages to the session's loop instead of writing them
- * to the outbox. Each then waits for the newest stored message that the session knows of. The order gives way
- * before a message would be lost or held for good: when too many wait, and when the client stops making
- * room. wait.c has the publisher's part. */
+ * to the outbox. Each then waits for the newest stored message that the session knows of. The order is given
+ * up before a message would be lost or held for ever: when too many wait, and when the client makes no
+ * progress. wait.c has the publisher's part. */
 #include "mqtt/session/queue_private.h"
 
 #include "base/list.h"
@@ -18,7 +18,7 @@ struct mqtt_live {
     struct mqtt_session *session; /* a reference, until the task has run */
     struct mqtt_live *next;
     uint64_t after;        /* the sequence of the stored message that it follows */
-    bool follows_retained; /* some were waiting when it came */
+    bool follows_retained; /* Retained messages were waiting when this message arrived. */
     size_t size;
     struct mqtt_out out;
     uint8_t bytes[];

@@ -1,19 +1,19 @@
 /* Lets a client's progress set the pace of its stored messages.
  *
- * The session sends one only while little waits for the socket, so a slow client's backlog stays in the
- * store, and the write deadline does not apply to it. MQTT 3.1.1 gets a packet again if it has acknowledged
- * nothing for ack_wait, or has skipped that packet for so long. MQTT 5 forbids a repeat on the same
- * connection. */
+ * The session sends a stored message only while few bytes wait for the socket, so a slow client's backlog
+ * stays in the store, and the write deadline does not apply to it. MQTT 3.1.1 gets a packet again if it has
+ * acknowledged nothing for ack_wait, or has skipped that packet for so long. MQTT 5 forbids a repeat on the
+ * same connection. */
 #include "mqtt/session/queue_private.h"
 
 enum {
-    STEP = 64 << 10,       /* bytes that are sent between two looks at the socket */
-    UNSENT_MAX = 2 * STEP, /* in the outbox and the kernel together */
+    STEP = 64 << 10,       /* Bytes that are sent between two checks of the socket. */
+    UNSENT_MAX = 2 * STEP, /* Unsent bytes in the outbox and the kernel together. */
 };
 
 /* ---- the socket ---- */
 
-/* Returns SIZE_MAX if the outbox takes no stored message now. */
+/* Returns the bytes that wait in the outbox, or SIZE_MAX if it accepts no stored message now. */
 static size_t pending_of(struct client *c)
 {
     struct outbox *o = &c->conn.out;
@@ -43,8 +43,8 @@ void mqtt_pace_sent(struct mqtt_session *s, const struct mqtt_message *m)
     q->sent_at = s->loop->now;
 }
 
-/* A client that lets QoS 0 pile up and makes no progress is a slow consumer. The keep alive finds a dead one,
- * so a client that has one may fall further behind. */
+/* A client that lets QoS 0 messages pile up and makes no progress is a slow consumer. A client with a
+ * keep-alive may fall further behind, because the keep-alive detects a dead connection. */
 bool mqtt_is_paced(struct client *c, bool wrote)
 {
     const struct mqtt_session *s = mqtt_of(c)->session;
@@ -85,7 +85,8 @@ bool mqtt_entry_is_overdue(const struct mqtt_session *s, const struct mqtt_entry
            env_pipe_unsent(c->conn.pipe) == 0;
 }
 
-#define RESEND_CHECK_MAX (10 * NS_PER_SECOND) /* so that a reload which lowers ack_wait takes effect soon */
+/* The longest time between checks, so that a reload which lowers ack_wait takes effect soon. */
+#define RESEND_CHECK_MAX (10 * NS_PER_SECOND)
 
 static int64_t queue_ack_wait(const struct mqtt_session *s)
 {

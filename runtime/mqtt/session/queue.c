@@ -175,7 +175,7 @@ static void destroy(struct mqtt_session *s, struct mqtt_entry *e)
     mqtt_entry_free(s, e);
 }
 
-/* An empty body acknowledges the message. */
+/* Sends `body` to the entry's ack subject, if it has one. An empty body acknowledges the message. */
 static void tell_consumer(struct mqtt_session *s, const struct mqtt_entry *e, slice body)
 {
     if (e->ack != NULL)
@@ -222,20 +222,22 @@ static void on_checkpoint(void *ctx)
 
 /* ---- changes of state ---- */
 
-/* A stored message of QoS 1 must get the same id after a crash. An id that follows from its sequence needs no
- * write for that. A session's first ids are counted, as by the Go server, and so is the substitute for one
- * that is in use. Those are saved before they are sent, unless the record implies them. */
+/* Chooses a packet id, or returns 0 if none is free. A stored message of QoS 1 must get the same id after a
+ * crash. An id that is derived from its sequence needs no write for that. A session's first ids come from a
+ * counter, as in the Go server, and so does the substitute for a derived id that is in use. Such ids are
+ * saved before they are sent, unless the record implies them. */
 static uint16_t choose_id(struct mqtt_session *s, struct mqtt_entry *e)
 {
     enum { COUNTED_IDS = 32 };
     struct mqtt_queue *q = &s->queue;
-    uint64_t seq = e->retained ? e->message->seq : e->source.seq; /* 0: it is still being stored */
+    /* 0 means that the retained message is still being stored. */
+    uint64_t seq = e->retained ? e->message->seq : e->source.seq;
     uint16_t derived = (uint16_t)((seq + q->id_offset) % UINT16_MAX + 1);
     bool is_kept = e->qos == 1 && !s->lifecycle.clean;
     bool is_stored = is_kept && !mqtt_entry_is_shared(e);
     if (is_stored && seq != 0 && q->last_id >= COUNTED_IDS && find_id(q, derived) == NULL)
         return derived;
-    if (is_stored && q->last_id < COUNTED_IDS) /* The derived ids go on from the counted ones. */
+    if (is_stored && q->last_id < COUNTED_IDS) /* The derived ids continue where the counted ones end. */
         q->id_offset = (uint16_t)((q->last_id + 0u + UINT16_MAX - seq % UINT16_MAX) % UINT16_MAX);
     bool is_implied =
         !e->retained && s->changes == s->saved && q->last_id < COUNTED_IDS && s->feed_count == 1;
@@ -304,11 +306,12 @@ static void return_after(struct mqtt_session *s, const struct mqtt_entry *e, uin
     tell_consumer(s, e, slice_str(body));
 }
 
-/* The consumer may choose the same member again. So the message returns after a pause that doubles, and that
- * is random, to fall out of step with the members' pull requests. */
+/* The consumer may choose the same member again. So the message is redelivered after a pause that doubles
+ * each time. The pause has a random part, so that it does not stay in step with the members' pull
+ * requests. */
 void mqtt_entry_decline(struct mqtt_session *s, struct mqtt_entry *e)
 {
-    enum { DOUBLINGS_MAX = 11 /* of one millisecond */ };
+    enum { DOUBLINGS_MAX = 11 /* The pause starts at one millisecond. */ };
     struct codec_ack_reply ack;
     if (!mqtt_entry_is_shared(e) || e->ack == NULL || !codec_ack_reply_read(slice_str(e->ack), &ack)) {
         mqtt_entry_give_up(s, e);
@@ -326,8 +329,8 @@ void mqtt_entry_decline(struct mqtt_session *s, struct mqtt_entry *e)
 
 /* ---- the client's acknowledgements ---- */
 
-/* Notes an acknowledgement as progress, and returns its entry or NULL. A client may acknowledge what it got
- * over its last connection before that is sent again. */
+/* Records an acknowledgement as progress, and returns its entry or NULL. A client may acknowledge a packet
+ * from its previous connection before that packet is sent again. */
 static struct mqtt_entry *take_ack(struct mqtt_session *s, uint16_t id, enum mqtt_entry_state state)
 {
     struct mqtt_entry *e = find_id(&s->queue, id);
@@ -357,7 +360,7 @@ static void on_pubrel_stored(struct mqtt_session *s, void *ctx, struct mqtt_js_r
     (void)ctx;
     if (mqtt_response_has(answer, answer->seq > 0))
         return;
-    s->abandoned |= !s->active; /* A conversion must not go on without it. */
+    s->abandoned |= !s->active; /* A conversion must not continue without the stored PUBREL. */
     if (s->client != NULL)
         mqtt_fail(s->client, "unable to store PUBREL: %s", mqtt_error_text(&answer->error, why));
 }
@@ -416,7 +419,8 @@ static void accept_pubrel(struct mqtt_session *s, struct mqtt_entry *e, uint64_t
     if (is_new)
         f->cursor = f->accepted = e->source.seq;
     e->source.feed = NULL;
-    if (known == NULL && id != 0 && is_new && s->adopted) { /* the record of a Go server does not list it */
+    /* The record of a Go server does not list this PUBREL. */
+    if (known == NULL && id != 0 && is_new && s->adopted) {
         mqtt_entry_set_message(&s->queue, e, NULL);
         e->state = MQTT_ENTRY_RELEASED;
         e->qos = 2;
@@ -427,7 +431,7 @@ static void accept_pubrel(struct mqtt_session *s, struct mqtt_entry *e, uint64_t
     }
     if (known != NULL && known->state == MQTT_ENTRY_RELEASED) {
         if (is_new)
-            acknowledge(s, known); /* an earlier copy */
+            acknowledge(s, known); /* Acknowledges an earlier stored PUBREL with the same packet id. */
         take_ack_subject(known, e);
         if (delivered > 1 && mqtt_entry_is_overdue(s, known, f->consumer->ack_wait))
             mqtt_send_id(s->client, CODEC_MQTT_PUBREL, id, MQTT_OK);
@@ -449,7 +453,8 @@ static void accept_again(struct mqtt_session *s, struct mqtt_entry *known, struc
         mqtt_entry_resend(s, known, e->message);
 }
 
-/* Tells a group's consumer that the session still has its messages, so that no other member gets them. */
+/* Sends in-progress acks for the messages of shared subscriptions, so that their consumer does not redeliver
+ * them to another member. */
 static void on_hold_timer(void *ctx)
 {
     struct mqtt_session *s = ctx;
@@ -503,7 +508,7 @@ void mqtt_queue_accept(struct mqtt_session *s, struct mqtt_entry *e, uint64_t de
     } else {
         if (known != NULL)
             accept_again(s, CONTAINER_OF(known, struct mqtt_entry, by_source), e, delivered);
-        acknowledge(s, e); /* if it is not known, it is complete */
+        acknowledge(s, e); /* A delivery without an entry has been completed already. */
         mqtt_entry_free(s, e);
     }
 }
@@ -546,7 +551,7 @@ bool mqtt_queue_restore(struct mqtt_session *s, const struct mqtt_entry *saved, 
     return true;
 }
 
-/* ---- feeds and filters that go ---- */
+/* ---- suspended and removed feeds and filters ---- */
 
 /* Drops the feed's waiting entries. Its consumer delivers them again, to this session or another of the
  * group. */
@@ -574,7 +579,7 @@ void mqtt_queue_drop_waiting(struct mqtt_feed *f)
     mqtt_heap_order(&q->heap);
 }
 
-/* Calls `fn` for the entries of a list that come from the feed. `fn` may take the entry out. */
+/* Calls `fn` for the entries of a list that come from the feed. `fn` may remove the entry from the list. */
 static void each_of(struct mqtt_entries *list, struct mqtt_feed *f,
                     void (*fn)(struct mqtt_session *, struct mqtt_entry *))
 {
@@ -627,8 +632,9 @@ void mqtt_queue_pause(struct mqtt_session *s, struct mqtt_filter *f)
     mqtt_session_wake(s);
 }
 
-/* An exchange that has begun is completed after an UNSUBSCRIBE. Only QoS 1 of MQTT 3.1.1 can be forgotten,
- * since such a client neither keeps state for it nor counts it. */
+/* Detaches an entry from its feed and filter. An exchange that has begun is still completed after an
+ * UNSUBSCRIBE. Only a QoS 1 message of MQTT 3.1.1 can be dropped, because such a client neither keeps state
+ * for it nor counts it. */
 static void orphan(struct mqtt_session *s, struct mqtt_entry *e)
 {
     bool shared = mqtt_entry_is_shared(e);
@@ -638,7 +644,8 @@ static void orphan(struct mqtt_session *s, struct mqtt_entry *e)
         destroy(s, e);
         return;
     }
-    if (shared) /* Otherwise the consumer would give it to another member as soon as this one has left. */
+    /* Otherwise the consumer would redeliver the message to another member as soon as this one has left. */
+    if (shared)
         return_after(s, e, (uint64_t)e->source.feed->consumer->ack_wait);
     clear_source(&s->queue, e);
     e->filter = NULL;
@@ -674,7 +681,7 @@ void mqtt_queue_forget_filter(struct mqtt_session *s, struct mqtt_filter *f)
             next = e->next;
             if (e->filter != f || (e->source.feed != NULL && e->source.feed != s->reader))
                 continue;
-            if (e->overlaps && !parked) /* It is the one copy for the other filters too. */
+            if (e->overlaps && !parked) /* The entry also serves other matching filters, so it stays. */
                 e->filter = NULL;
             else
                 orphan(s, e);
@@ -697,7 +704,8 @@ void mqtt_queue_close(struct mqtt_session *s)
     }
     for (struct mqtt_entry *e = s->queue.publishes.first, *next; e != NULL; e = next) {
         next = e->next;
-        if (e->source.feed == NULL && e->ack != NULL) /* It is from a group that the session has left. */
+        /* The entry is from a shared subscription that the session has left. */
+        if (e->source.feed == NULL && e->ack != NULL)
             give_back(s, e);
     }
 }

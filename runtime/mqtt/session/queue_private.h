@@ -21,8 +21,8 @@ void mqtt_entry_finish(struct mqtt_session *s, struct mqtt_entry *e);
  * moves on to PUBREL; otherwise it is freed. */
 void mqtt_entry_give_up(struct mqtt_session *s, struct mqtt_entry *e);
 
-/* Ends an entry that this client cannot have. The entry of a shared subscription goes back to the group for
- * another member; any other is given up. */
+/* Ends an entry that cannot be sent to this client. The entry of a shared subscription goes back to the group
+ * for another member. Any other is passed to mqtt_entry_give_up. */
 void mqtt_entry_decline(struct mqtt_session *s, struct mqtt_entry *e);
 /* Notes that the first unsent entry of the list is sent. */
 void mqtt_entries_sent(struct mqtt_entries *list, int64_t now);
@@ -41,14 +41,15 @@ void mqtt_pace_sent(struct mqtt_session *s, const struct mqtt_message *m);
 void mqtt_pace_acked(struct mqtt_session *s, const struct mqtt_entry *e);
 /* Returns whether the entry's packet is to be sent again. */
 bool mqtt_entry_is_overdue(const struct mqtt_session *s, const struct mqtt_entry *e, int64_t ack_wait);
-/* Has the reader's packets sent again when they are overdue. A consumer redelivers its own. */
+/* Arms the timer that resends overdue packets from the session's queue. A consumer redelivers its messages
+ * itself. */
 void mqtt_plan_resend(struct mqtt_session *s);
 
 /* Moves an entry that has a packet id to another feed, or to none if that has the same message already. */
 void mqtt_entry_set_feed(struct mqtt_session *s, struct mqtt_entry *e, struct mqtt_feed *f);
 /* Stores an open PUBREL in $MQTT_out, where the Go server looks for it. */
 void mqtt_queue_store_pubrel(struct mqtt_session *s, uint16_t id);
-/* Returns how many more messages may be unacknowledged, given that `publishes` are. */
+/* Returns how many more messages may be unacknowledged, if `publishes` messages already are. */
 uint32_t mqtt_window_room(const struct mqtt_session *s, size_t publishes);
 
 /* Returns whether the entry comes from a shared subscription. */

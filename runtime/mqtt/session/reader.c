@@ -1,8 +1,8 @@
 /* The session's end of its queue in $MQTT_msgs (jetstream/mqtt_queues/queues.h): one feed for all its filters
  * that are not shared.
  *
- * Opening the queue is the answer to everything: a login, a change of filters, a lost delivery and a new
- * leader. The queue then sends again from its positions, and the session skips what its own
+ * The session opens the queue again after each of these events: a login, a change of filters, a lost delivery
+ * and a new leader. The queue then sends again from its positions, and the session skips what its own
  * positions and its packets in flight show to be known. */
 #include "mqtt/session/queue_private.h"
 
@@ -12,11 +12,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define READ_AHEAD_BYTES ((size_t)256 << 10) /* each session of a fleet holds its own copies */
-#define PROOF_LIFETIME   (2 * NS_PER_SECOND) /* for which a save shows that this server has the session */
-#define GAP_DELAY        (NS_PER_SECOND / 10)
+/* The limit is small because each of many sessions holds its own copies of the messages. */
+#define READ_AHEAD_BYTES ((size_t)256 << 10)
+/* How long a successful save proves that this server owns the session. */
+#define PROOF_LIFETIME (2 * NS_PER_SECOND)
+#define GAP_DELAY      (NS_PER_SECOND / 10)
 
-enum { READ_AHEAD = 64 }; /* messages beyond the window */
+enum { READ_AHEAD = 64 }; /* Messages that are fetched beyond the client's window. */
 
 static void ask(struct mqtt_feed *f, const char *verb, const struct byte_buf *body, mqtt_session_reply_fn *fn)
 {
@@ -67,7 +69,7 @@ static bool is_reading(const struct mqtt_session *s)
     return s->reader != NULL && s->reader->state == MQTT_FEED_READY && s->reading.ticket != 0;
 }
 
-/* Returns the first sequence under this ticket that the session has not passed on, or 0 if it cannot tell. A
+/* Returns the first sequence under this ticket that the session has not sent, or 0 if that is unknown. A
  * close does not save an unchanged record, so the next login takes the DUP flags from the queue. */
 static uint64_t first_unsent(const struct mqtt_session *s)
 {
@@ -237,8 +239,9 @@ void mqtt_reader_reopen(struct mqtt_session *s)
     mqtt_feed_sync(s->reader);
 }
 
-/* The positions of a queue that was lost may be those of another stream, and a server that does not sync each
- * write can lose the end of its stream. */
+/* Adopts the filter positions from the reply to `open`. Returns false if the reply is malformed. A position
+ * beyond the stream's end is reset: the positions of a lost queue may be those of another stream, and a
+ * server that does not sync each write can lose the end of its stream. */
 static bool take_positions(struct mqtt_session *s, const struct mqtt_js_response *answer)
 {
     size_t at = 0;
@@ -281,7 +284,8 @@ static void set_ticket(struct mqtt_session *s, const struct mqtt_js_response *an
     mqtt_link_opened(s->account, answer->link);
 }
 
-/* A save either closes a session that was taken over, or lets its next request create or take the queue. */
+/* Handles a failed `open`. After a conflict or a missing queue the record is saved. That either closes a
+ * session that was taken over, or lets the next request create or take over the queue. */
 static void on_refused(struct mqtt_session *s, const struct mqtt_js_response *answer)
 {
     char why[MQTT_ERROR_MAX];

@@ -28,8 +28,8 @@ enum {
     FLIGHT_QOS = 3,
     FLIGHT_RELEASED = 4,
     FLIGHT_RETAINED = 8,
-    FLIGHT_FEED = 16,   /* it comes from the filter's feed */
-    FLIGHT_PARENT = 32, /* ... from that of the parent */
+    FLIGHT_FEED = 16,   /* The message comes from the filter's feed. */
+    FLIGHT_PARENT = 32, /* The message comes from the feed of the filter's parent topic. */
     FLIGHT_OVERLAPS = 64,
     FLIGHT_NUMBERS = 4,
     FULL_CONFIGS_MAX = 64, /* with more consumers the record has only their names */
@@ -207,7 +207,7 @@ static void write_inherited(struct mqtt_session *s, struct codec_json_writer *w)
         codec_json_array_end(w);
 }
 
-/* The rules must leave the room of the filters and the will in a message between servers. */
+/* Between servers, large rules are left out, so that the filters and the will still fit into one message. */
 static void write_access(struct mqtt_session *s, struct codec_json_writer *w)
 {
     const struct mqtt_host *h = s->account->host;
@@ -324,7 +324,7 @@ struct record {
     } delivery;
     bool has_delivery;
     void *memory;
-    /* While it is applied: the filters in the order of "subs". */
+    /* While the record is applied: its session, and the filters in the order of "subs". */
     struct mqtt_session *session;
     struct mqtt_filter **filters;
     size_t filter_count;
@@ -405,7 +405,8 @@ static enum mqtt_form form_of(const struct record *r)
 /* The caller frees r->memory in any case. */
 static bool parse(slice json, struct record *r)
 {
-    size_t room = 12 * json.len + 1024; /* a number of two bytes takes eight, and arrays grow by doubling */
+    /* A number can take two bytes as JSON and eight in memory, and arrays grow by doubling. */
+    size_t room = 12 * json.len + 1024;
     struct codec_json_error error;
     *r = (struct record){.memory = malloc(room)};
     struct codec_arena arena = codec_arena_on(r->memory, r->memory == NULL ? 0 : room);
@@ -416,7 +417,7 @@ static bool parse(slice json, struct record *r)
     if (r->origin.len == MQTT_HASH && is_name(r->origin))
         memcpy(lifecycle->origin, r->origin.ptr, MQTT_HASH);
     else
-        lifecycle->created = 0; /* there is no server to ask about it */
+        lifecycle->created = 0; /* Without a valid origin, no server can be asked for a handover. */
     lifecycle->expiry = lifecycle->expiry > 0 ? lifecycle->expiry : 0;
     if (lifecycle->silence < 0 || lifecycle->silence > NS_PER_SECOND * 2 * UINT16_MAX)
         lifecycle->silence = 0;
@@ -626,8 +627,8 @@ static bool apply(struct record *r, struct mqtt_session *s)
     s->uncertain = r->lifecycle.left == 0;
     r->session = s;
     r->filter_count = 0;
-    r->filters =
-        calloc(r->subs.len / 4 + 1, sizeof(struct mqtt_filter *)); /* a member takes more than four bytes */
+    /* Each member of "subs" takes more than four bytes. */
+    r->filters = calloc(r->subs.len / 4 + 1, sizeof(struct mqtt_filter *));
     bool ok = r->filters != NULL && read_will(r) &&
               (!s->queued || mqtt_feed_new(s, MQTT_FEED_QUEUE, NULL, NULL) != NULL) &&
               read_members(r, r->subs, read_sub) && read_members(r, r->options, read_options) &&

@@ -1,5 +1,5 @@
-/* Creates the queues again whose entries are missing, because $MQTT_msgs was deleted or another program had
- * it. They start at the positions in their records.
+/* Recreates the session queues that are missing because $MQTT_msgs was deleted, or was served by another
+ * program. They start at the positions in their records.
  *
  * A pass reads all records, and opens each one's queue with fence 0. A queue that a session has opened
  * refuses that fence, so a pass disturbs no session, and may run on several servers at
@@ -124,7 +124,8 @@ static bool start_check(struct pass *p, struct mqtt_session *s)
 
 /* ---- the records ---- */
 
-/* Such positions are those of a deleted stream, unless the session has read on since the pass began. */
+/* Returns true if a position is beyond the stream's end. It then stems from a deleted stream, unless the
+ * session has read further since the pass began. */
 static bool is_past(const struct mqtt_session *s, uint64_t stream_end)
 {
     MQTT_EACH_FILTER(s, f)
@@ -144,8 +145,9 @@ static void end_rewind(struct mqtt_session *s)
     advance(p);
 }
 
-/* A session that had read on would have a queue. The record loses its positions before the queue is created,
- * because a login notices that they are void only if it creates the queue itself. */
+/* Resets the record's positions if the queue is missing, because a session that had read further would have a
+ * queue. This must precede the queue's creation, because a login notices invalid positions only if it creates
+ * the queue itself. */
 static void on_queue_info(struct mqtt_session *s, void *ctx, struct mqtt_js_response *answer)
 {
     (void)ctx;
@@ -161,7 +163,8 @@ static void on_queue_info(struct mqtt_session *s, void *ctx, struct mqtt_js_resp
     mqtt_session_save(s, true);
 }
 
-/* Returns whether it has taken the session. One that may be connected repairs itself. */
+/* Starts to reset the positions of a session, and returns true if it has taken ownership of `s`. A session
+ * that may be connected is left to repair itself. */
 static bool rewind_session(struct pass *p, struct mqtt_session *s, uint64_t seq)
 {
     char subject[MQTT_NAME];

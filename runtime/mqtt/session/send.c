@@ -10,8 +10,10 @@
 #define MERGE_TIMEOUT NS_PER_SECOND
 
 enum {
-    TURN_BUDGET = 1024,       /* entries that one turn of the loop handles */
-    RETAINED_EXTRA = 1000000, /* that may wait in one session beyond one copy of all */
+    TURN_BUDGET = 1024, /* entries that one turn of the loop handles */
+    /* Retained messages that may wait in one session, beyond the number of all retained messages in the
+     * account. */
+    RETAINED_EXTRA = 1000000,
 };
 
 static void on_wake_timer(void *ctx)
@@ -37,8 +39,8 @@ uint32_t mqtt_window_room(const struct mqtt_session *s, size_t publishes)
 
 static bool must_wait_for_save(const struct mqtt_session *s, const struct mqtt_entry *e)
 {
-    if (e->needs_save &&
-        e->change > s->saved) /* It is also sent after a failure, so that a full store can be drained. */
+    /* The message is sent even after a failed save, so that a full store can be drained. */
+    if (e->needs_save && e->change > s->saved)
         return !s->abandoned && (s->saving || e->change > s->saving_changes);
     return e->qos == 2 && !s->lifecycle.clean && e->change > s->saved;
 }
@@ -88,7 +90,7 @@ void mqtt_queue_retained(struct mqtt_session *s, struct mqtt_filter *f, const ch
     mqtt_session_wake(s);
 }
 
-/* The record has only the subject of a retained message. */
+/* Looks up the message of a retained entry in the index, because the session record has only its subject. */
 static void find_retained(struct mqtt_session *s, struct mqtt_entry *e)
 {
     struct mqtt_matches found;
@@ -152,7 +154,8 @@ static void on_loaded(struct mqtt_session *s, void *ctx, struct mqtt_js_response
     }
 }
 
-/* Works towards having the entry's message. Returns false when that has to wait for a reply. */
+/* Takes a step to obtain the entry's message, or gives up an entry whose message is gone. Returns false if it
+ * has to wait for a reply. */
 static bool load(struct mqtt_session *s, struct mqtt_entry *e)
 {
     if (e->is_gone) {
@@ -222,7 +225,8 @@ void mqtt_entry_resend(struct mqtt_session *s, struct mqtt_entry *e, const struc
         mqtt_entry_decline(s, e);
 }
 
-/* A message that was sent is loaded again if it is needed. The record needs the subject of a retained one. */
+/* Frees the payload of a sent message, which is loaded again if it is needed. A retained entry keeps its
+ * subject for the session record. */
 static void drop_payload(struct mqtt_session *s, struct mqtt_entry *e)
 {
     if (!e->retained) {
@@ -265,7 +269,7 @@ static void send_releases(struct mqtt_session *s)
     }
 }
 
-/* ---- admitting what waits ---- */
+/* ---- admitting waiting entries ---- */
 
 static void clear_backlog(struct mqtt_feed *f)
 {
@@ -305,7 +309,9 @@ static bool is_wanted(struct mqtt_session *s, struct mqtt_entry *e)
     slice publisher;
     if (!mqtt_has_topic(m->subject) || mqtt_has_expired(m->hdr, mqtt_wall_ns(s->account->host) / 1000000))
         return false;
-    if (e->retained) /* the client has got the newer message live, perhaps ahead of this queue */
+    /* A replaced message is skipped: the client has received the newer one live, perhaps ahead of this
+     * queue. */
+    if (e->retained)
         return !m->replaced;
     if (e->source.feed == s->reader)
         return m->qos > 0 && choose_filter(s, e);
@@ -315,8 +321,9 @@ static bool is_wanted(struct mqtt_session *s, struct mqtt_entry *e)
     return m->qos > 0 && !(mqtt_is_reserved(e->filter->subject) && m->subject.ptr[0] == '$');
 }
 
-/* The backlog of a filter that is subscribed again has older values than its retained messages. Its rest is
- * awaited only briefly, because the queue may have dropped it. */
+/* Returns true if stored messages must be sent before the retained ones. The backlog of a filter that is
+ * subscribed again has older values than its retained messages. The rest of that backlog is awaited only
+ * briefly, because the queue may have dropped it. */
 static bool backlog_goes_first(struct mqtt_session *s)
 {
     struct mqtt_queue *q = &s->queue;

@@ -257,7 +257,7 @@ void mqtt_session_load(struct mqtt_session *s, mqtt_session_reply_fn *fn, void *
     mqtt_session_request(s, &q, fn, ctx);
 }
 
-/* The session has the claim, so every write of this server is its own. */
+/* This session holds the claim, so any write of the record by this server is the session's own. */
 enum mqtt_outcome mqtt_session_ownership(const struct mqtt_session *s, struct mqtt_js_response *answer)
 {
     struct mqtt_lifecycle now = {.clean = false};
@@ -276,7 +276,7 @@ static void on_save_failed(struct mqtt_session *s, const struct mqtt_js_response
     s->abandoned = true;
     s->store_is_full = answer->outcome == MQTT_FULL;
     if (s->client == NULL || (conflict && !s->bound && s->tries > 0))
-        return; /* the reaper or the login starts again */
+        return; /* The reaper or the login starts again. */
     mqtt_quoted(id, "", slice_str(s->id));
     mqtt_error_text(&answer->error, why);
     if (s->closed)
@@ -433,7 +433,8 @@ void mqtt_session_close(struct mqtt_session *s)
 
 #define STAGE_ID_MAX 2048
 
-/* A client id that cannot be one token of a subject is replaced by two tokens, which no other id can be. */
+/* A client id that cannot be one token of a subject is replaced by "$hash" and its hash. No plain id has two
+ * tokens, so the two forms cannot collide. */
 void mqtt_put_stage_prefix(const struct mqtt_session *s, struct codec_out *out)
 {
     bool plain = s->id[strcspn(s->id, " \t\r\n\f.*>")] == '\0' && strlen(s->id) <= STAGE_ID_MAX;

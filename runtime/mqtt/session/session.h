@@ -26,7 +26,10 @@
  *      PUBREC before the PUBREL.
  *
  * Work that needs replies from JetStream is a chain of steps. A step sends requests and names the next step,
- * which runs after all their replies. Closing the connection replaces the next step by the close. */
+ * which runs after all their replies. Closing the connection replaces the next step by the close.
+ *
+ * Tests: tests/cases/mqtt/, tests/scenarios/mqtt/mqtt_sessions.scn, tests/scenarios/mqtt/mqtt_queues.scn,
+ * test_mqtt_ids, test_mqtt_sim */
 #ifndef MQTT_SESSION_SESSION_H
 #define MQTT_SESSION_SESSION_H
 
@@ -38,7 +41,7 @@
 
 enum mqtt_feed_kind {
     MQTT_FEED_FILTER,
-    MQTT_FEED_PARENT, /* of a filter that ends in "#" */
+    MQTT_FEED_PARENT, /* The feed for the parent topic of a filter that ends in "#". */
     MQTT_FEED_PUBREL,
     MQTT_FEED_STRAY, /* a consumer in the record that no filter uses */
     MQTT_FEED_QUEUE, /* the reader; CREATE and CHECK both open its queue */
@@ -46,12 +49,13 @@ enum mqtt_feed_kind {
 
 /* What a feed's consumer needs next. */
 enum mqtt_feed_state {
-    MQTT_FEED_CREATE, /* or update; a shared one joins its group first */
-    MQTT_FEED_CHECK,  /* it comes from the record, and may be gone or have unacknowledged messages */
-    MQTT_FEED_REWIND, /* to its first unacknowledged message */
+    MQTT_FEED_CREATE, /* Create or update the consumer. A shared feed joins its group first. */
+    /* Check a consumer from the record, which may be gone or have unacknowledged messages. */
+    MQTT_FEED_CHECK,
+    MQTT_FEED_REWIND, /* Reset the consumer to its first unacknowledged message. */
     MQTT_FEED_READY,
     MQTT_FEED_FAILED, /* a SUBSCRIBE could not create it */
-    MQTT_FEED_DELETE, /* a shared one leaves its group */
+    MQTT_FEED_DELETE, /* Delete the consumer. A shared feed leaves its group. */
     MQTT_FEED_DELETED,
 };
 
@@ -60,14 +64,15 @@ struct mqtt_feed {
     atomic_uint refs;
     struct mqtt_session *session;   /* a reference */
     struct mqtt_filter *filter;     /* NULL for PUBRELs, and once the feed is deleted */
-    struct mqtt_listener *listener; /* NULL: it does not subscribe to its deliveries */
+    struct mqtt_listener *listener; /* The subscription to the feed's deliveries, or NULL. */
     struct mqtt_feed *next_request; /* in the session's list, while `requested` */
     struct mqtt_feed *next;         /* among the session's shared or stray feeds */
     struct net_timer timer;
     enum mqtt_feed_state state;
     enum mqtt_feed_kind kind;
     bool shared;
-    uint8_t polls;    /* shared: how often it has found another member deleting the consumer */
+    /* For a shared feed: how often it has found that another member is deleting the consumer. */
+    uint8_t polls;
     bool was_lost;    /* its consumer is created again, so the cursor may be of another stream */
     bool requested;   /* a request for it is queued or under way */
     bool fresh;       /* a SUBSCRIBE waits for its creation */
@@ -79,7 +84,7 @@ struct mqtt_feed {
     uint32_t credit;  /* shared: messages that the open pull request may still bring */
     uint64_t next_delivery; /* the consumer sequence that is expected */
     uint64_t accepted;      /* the last stream sequence that entered the queue */
-    uint64_t cursor;        /* the last one that left the waiting part of the queue */
+    uint64_t cursor;        /* The last stream sequence that left the waiting part of the queue. */
     uint64_t floor;         /* the ack floor of the consumer when it was last checked */
     uint64_t maybe_sent;    /* messages up to here may have been sent by a server that could not record it */
     char *config;           /* the consumer's JSON as the record had it; NULL: write it from `consumer` */
@@ -88,7 +93,7 @@ struct mqtt_feed {
         uint64_t start; /* the first sequence; 0: the end of the stream */
         bool in_memory;
         char durable[MQTT_NAME], deliver[MQTT_NAME];
-    } consumer[]; /* one, but none for the reader */
+    } consumer[]; /* One element, or none for the reader. */
 };
 
 /* Adds a feed to the session, with a new consumer name or with `existing`. Returns NULL on allocation
@@ -99,13 +104,14 @@ struct mqtt_feed *mqtt_feed_new(struct mqtt_session *s, enum mqtt_feed_kind kind
 slice mqtt_feed_subject(const struct mqtt_feed *f);
 /* Starts the requests that the feed's state needs. The session's next step waits for them. */
 void mqtt_feed_sync(struct mqtt_feed *f);
-/* Does that after a delay in ns. */
+/* Calls mqtt_feed_sync after a delay in ns. */
 void mqtt_feed_retry(struct mqtt_feed *f, int64_t delay);
 /* Subscribes to the feed's deliveries if it is ready and not suspended. */
 void mqtt_feed_listen(struct mqtt_feed *f);
 /* Unsubscribes from the feed's deliveries and stops its timer. */
 void mqtt_feed_mute(struct mqtt_feed *f);
-/* Both remove the feed from the session and drop its reference; the second also deletes its consumer. */
+/* Both remove the feed from the session and drop its reference. mqtt_feed_delete also deletes its
+ * consumer. */
 void mqtt_feed_close(struct mqtt_feed *f);
 void mqtt_feed_delete(struct mqtt_feed *f);
 /* Sends pull requests for the session's shared subscriptions, each for at most `room` messages. */
@@ -122,32 +128,35 @@ void mqtt_feed_requested(struct mqtt_feed *f, bool ok);
 /* ---- filters: filter.c ---- */
 
 struct mqtt_filter {
-    struct table_item link;     /* first; its key is the subject, with "$share.GROUP." if it is shared */
+    /* Must be the first member. Its key is the subject, after "$share.GROUP." if the filter is shared. */
+    struct table_item link;
     slice subject, group;       /* the two parts of the key */
-    struct mqtt_feed *feeds[2]; /* its own and its parent's; NULL: none */
+    struct mqtt_feed *feeds[2]; /* The feeds of the filter and of its parent topic. Each may be NULL. */
     uint8_t qos;
     uint32_t options;          /* MQTT_OPTIONS_ALL */
     uint32_t retained_waiting; /* its entries in the queue's list of retained messages */
-    uint32_t index;            /* while the record is written */
-    uint64_t retained_seq;     /* of the retained stream at the last SUBSCRIBE */
+    uint32_t index;            /* The filter's position in "subs", valid while the record is written. */
+    uint64_t retained_seq;     /* The last sequence of the retained stream at the last SUBSCRIBE. */
     uint64_t crossed_after,
-        crossed_through; /* crossing.c: the index's sequence then, and at the first look */
+        /* For crossing.c: the retained index's sequence at the SUBSCRIBE, and at the first check. */
+        crossed_through;
     char *retained_from; /* from the record: the first retained subject that was not sent; NULL: all were */
     /* With a queue: the filter and its parent are past these sequences, and past the reader's cursor unless
      * they are paused. */
     uint64_t positions[2];
-    /* It has taken over the backlog of removed filters, whose subjects these are, each with a space after it.
-     * Up to `own_from` it delivers only what one of them matches. NULL: it has not. */
+    /* The subjects of removed filters whose backlog this filter has taken over, each followed by a space, or
+     * NULL. Up to the sequence `own_from`, the filter delivers only messages that match one of them. */
     char *inherited;
     uint64_t own_from;
-    uint8_t looks_left; /* crossing.c */
+    uint8_t looks_left; /* The checks that crossing.c has yet to make. */
     uint8_t access;     /* MQTT_ACCESS_ flags, from the record or the last login */
     bool refused;       /* the login could not subscribe to it, as at max_subscriptions */
     bool paused;        /* the present user may not subscribe to it */
-    /* A SUBSCRIBE has lowered it to QoS 0. It stays in the queue until the connection closes, so that no
-     * message is lost or overtaken. */
+    /* A SUBSCRIBE has lowered the filter to QoS 0. It stays in the queue until the connection closes, so that
+     * no message is lost or overtaken. */
     bool lowered;
-    /* The rest belongs to match.c. `live` and the two after it describe the connection's subscription. */
+    /* The remaining members belong to match.c. `live`, `live_stored` and `live_options` describe the
+     * connection's subscription. */
     bool live, live_stored;
     uint32_t live_options;
     uint64_t serial;
@@ -179,7 +188,8 @@ static inline size_t mqtt_filter_parts(const struct mqtt_filter *f)
 struct mqtt_filter *mqtt_filter_add(struct mqtt_session *s, slice key);
 /* Leaves the waiting messages of a filter that is about to be removed to the filters that also match them. */
 void mqtt_filter_bequeath(struct mqtt_session *s, struct mqtt_filter *f);
-/* Returns whether the filter may still have such messages to deliver. */
+/* Returns whether the filter may still have to deliver messages that it has inherited through
+ * mqtt_filter_bequeath. */
 bool mqtt_filter_inherits(const struct mqtt_session *s, const struct mqtt_filter *f);
 /* Unsubscribes, deletes the consumers and frees the filter. */
 void mqtt_filter_remove(struct mqtt_session *s, struct mqtt_filter *f);
@@ -201,27 +211,28 @@ void mqtt_filters_authorize(struct mqtt_session *s);
 void mqtt_filters_resume(struct mqtt_session *s);
 /* Calls `fn` for each feed of the session. */
 void mqtt_each_feed(struct mqtt_session *s, void (*fn)(struct mqtt_feed *f));
-/* Frees all filters and feeds; `delete_consumers` says whether their consumers go too. The queue is empty. */
+/* Frees all filters and feeds, and with `delete_consumers` also deletes their consumers. The delivery queue
+ * must be empty. */
 void mqtt_filters_clear(struct mqtt_session *s, bool delete_consumers);
 
 /* Deletes the queue that a conversion has left, if there is one. The next step waits for that. */
 void mqtt_delete_left_queue(struct mqtt_session *s);
 
-/* ---- one copy for all matching filters: match.c ---- */
+/* ---- sending a message once for all matching filters: match.c ---- */
 
 /* The filters that are not shared. */
 struct mqtt_matcher {
     struct mqtt_filter *first;
-    struct filter_index *index; /* NULL while there are few */
+    struct filter_index *index; /* NULL while there are only a few filters. */
     size_t count;
     uint64_t serial;
 };
 
 struct mqtt_match {
-    struct mqtt_filter *filter; /* that delivers the message; NULL: none */
-    bool parent;                /* the subject is that of its parent */
+    struct mqtt_filter *filter; /* The filter that delivers the message, or NULL. */
+    bool parent;                /* The message matches that filter's parent topic. */
     bool stored;                /* live: one of the filters gets stored messages from the queue */
-    uint32_t count;             /* of the filters that match */
+    uint32_t count;             /* The number of matching filters. */
     uint32_t options;           /* MQTT_AS_PUBLISHED if any of them has that */
 };
 
@@ -229,8 +240,9 @@ void mqtt_match_add(struct mqtt_session *s, struct mqtt_filter *f);
 void mqtt_match_remove(struct mqtt_session *s, struct mqtt_filter *f);
 /* Call this after the filter's subscription has changed. */
 void mqtt_match_follow(struct mqtt_session *s, struct mqtt_filter *f);
-/* Both append the subscription identifiers to `ids`, as properties, unless that is NULL. The first runs on
- * any loop that holds the outbox lock. The second chooses the highest QoS among the filters before `seq`. */
+/* Both find the matching filters, and append their subscription identifiers to `ids` as properties, unless
+ * that is NULL. mqtt_match_live runs on any loop that holds the outbox lock. mqtt_match_stored chooses the
+ * highest QoS among the filters whose position is before `seq`. */
 void mqtt_match_live(struct mqtt_session *s, slice subject, bool own, struct mqtt_match *found,
                      struct codec_out *ids);
 void mqtt_match_stored(struct mqtt_session *s, uint64_t seq, const struct mqtt_message *m,
@@ -240,13 +252,14 @@ void mqtt_match_stored(struct mqtt_session *s, uint64_t seq, const struct mqtt_m
 
 struct mqtt_reading {
     uint64_t ticket, link; /* from the last reply to `open`; 0: none */
-    /* Under that ticket: */
+    /* The credit that was used and granted under the current ticket. */
     struct queue_credit received, granted;
     uint64_t last, floor; /* the sequences that were last delivered and last acknowledged */
-    uint64_t newest;      /* of the queue, as of the last delivery */
-    uint64_t backlog;     /* the same as of the reply */
-    uint64_t opened;      /* the session's count of changes at the reply */
-    /* The queue has refused the record `refused_at`. A later one may use `fence` instead of its sequence. */
+    uint64_t newest;      /* The newest sequence in the queue, as of the last delivery. */
+    uint64_t backlog;     /* The newest sequence in the queue, as of the reply to `open`. */
+    uint64_t opened;      /* mqtt_session.changes at the reply to `open`. */
+    /* The queue has refused an `open` for the record with the sequence `refused_at`. After a later save, the
+     * session may use `fence` in place of its record's sequence. */
     uint64_t refused_at, fence;
     uint64_t passed; /* the highest position of a filter when the reader last stopped */
     uint64_t rules;  /* the hash of the user's read rules at the last `open` */
@@ -267,27 +280,26 @@ void mqtt_reader_request(struct mqtt_feed *f);
 void mqtt_reader_stop(struct mqtt_session *s);
 /* Stops the reader if the user may read other subjects than when the queue was opened. */
 void mqtt_reader_authorize(struct mqtt_session *s);
-/* What the user may read of a filter. RESTRICTED is shifted by the part. */
+/* What the user may read of a filter. RESTRICTED is shifted left by one for the filter's parent topic. */
 enum { MQTT_ACCESS_FORBIDDEN = 1, MQTT_ACCESS_RESTRICTED = 2, MQTT_ACCESS_ALL = 7 };
 /* Sets s->rules and the filters' `access` from the open connection, if there is one. The record keeps them
  * for a queue that is created without the client. Returns whether any filter has a flag. */
 bool mqtt_reader_note_access(struct mqtt_session *s);
-/* Returns whether a queue could not tell the messages of this filter that the user may read from the others.
- */
+/* Returns true if the user's read rules restrict this subject but are too large to give to the queue. */
 bool mqtt_reader_lacks_rules(const struct mqtt_session *s, slice subject);
 /* Stops the reader and opens the queue again. */
 void mqtt_reader_reopen(struct mqtt_session *s);
 /* Writes the body of `open`: the spec with the session's identity and filters. */
 void mqtt_reader_write_spec(struct mqtt_session *s, struct queue_spec spec, struct byte_buf *body);
 void mqtt_reader_take(struct mqtt_session *s, const struct mqtt_delivery *d);
-/* Reports progress and room to the queue, if there is news. */
+/* Reports progress and new credit to the queue, if either has changed enough. */
 void mqtt_reader_acknowledge(struct mqtt_session *s);
 /* Reports that the session is offline. */
 void mqtt_reader_leave(struct mqtt_session *s);
 /* Takes the lowered filters out of the queue of a session whose connection is closing. */
 void mqtt_reader_end_lowered(struct mqtt_session *s);
-/* For part 0 (the filter) or 1 (its parent), these return the sequence up to which all messages have got a
- * packet id, and that up to which all are complete. */
+/* For part 0 (the filter) or 1 (its parent): mqtt_filter_position returns the sequence up to which all
+ * messages have got a packet id, and mqtt_filter_floor the sequence up to which all are complete. */
 uint64_t mqtt_filter_position(const struct mqtt_session *s, const struct mqtt_filter *f, size_t part);
 uint64_t mqtt_filter_floor(const struct mqtt_session *s, const struct mqtt_filter *f, size_t part);
 
@@ -295,13 +307,13 @@ uint64_t mqtt_filter_floor(const struct mqtt_session *s, const struct mqtt_filte
 
 /* The contents of an outbound PUBLISH. */
 struct mqtt_out {
-    slice subject; /* is converted to the topic */
+    slice subject; /* The NATS subject, which is converted to the topic. */
     slice payload;
     slice hdr, reply; /* for MQTT 5 */
     bool stored;      /* it comes from one of MQTT's streams */
-    uint32_t options; /* of the subscription */
+    uint32_t options; /* The MQTT 5 options of the subscription. */
     slice ids;        /* the identifiers of further subscriptions, as properties */
-    uint8_t flags;    /* of the first byte */
+    uint8_t flags;    /* The DUP, QoS and retain bits of the packet's first byte. */
     uint16_t id;      /* 0: QoS 0 */
 };
 /* [any loop] Counts that a member of a shared subscription could not be sent a message, because of its
@@ -327,7 +339,7 @@ struct mqtt_order {
     bool behind;       /* the session has messages to send */
     struct mqtt_live *first, *last;
     size_t bytes;
-    int64_t progress_at; /* when it fell behind, or last sent a stored message */
+    int64_t progress_at; /* When the session fell behind, or last sent a stored message. */
 };
 
 /* [any] Posts a copy of a live message to the session. Returns false on allocation failure. */
@@ -343,7 +355,7 @@ void mqtt_order_update(struct mqtt_session *s);
 /* ---- the delivery queue: queue.c ---- */
 
 enum mqtt_entry_state {
-    MQTT_ENTRY_WAITING,  /* for room in the window */
+    MQTT_ENTRY_WAITING,  /* Waits for room in the window. */
     MQTT_ENTRY_PUBLISH,  /* has its packet id; waits for PUBACK or PUBREC */
     MQTT_ENTRY_RELEASED, /* waits for PUBCOMP */
     MQTT_ENTRY_PARKED,   /* like PUBLISH, but its feed is suspended */
@@ -354,13 +366,16 @@ struct mqtt_entry {
     struct mqtt_entry *prev, *next;
     struct mqtt_source {
         struct mqtt_feed *feed; /* NULL: retained, or the filter is gone */
-        uint64_t seq;           /* in its stream; retained: retained_seq of the filter */
+        /* The message's stream sequence. For a retained message, the filter's retained_seq. */
+        uint64_t seq;
     } source;
-    struct mqtt_filter *filter;   /* NULL: it is gone */
-    struct mqtt_message *message; /* a reference; NULL: load it. Only a retained one stays after it is sent */
-    char *ack;                    /* JetStream's reply subject; NULL: not known yet */
-    uint64_t change;              /* of the session, that gave the entry its present state */
-    int64_t sent_at;              /* 0: not sent on this connection */
+    struct mqtt_filter *filter; /* NULL if the filter has been removed. */
+    /* A reference, or NULL if the message must be loaded. Only a retained entry keeps it after it is sent. */
+    struct mqtt_message *message;
+    char *ack; /* JetStream's reply subject; NULL: not known yet */
+    /* The value of mqtt_session.changes when the entry got its present state. */
+    uint64_t change;
+    int64_t sent_at; /* 0: not sent on this connection */
     uint32_t options;
     uint16_t id;
     uint8_t qos;
@@ -370,8 +385,9 @@ struct mqtt_entry {
     bool needs_save; /* QoS 1: only the record can keep its packet id over a crash */
     bool overlaps;   /* other filters match it too */
     bool restored;   /* the client may have got it over an earlier connection */
-    bool skipped;    /* the client has acknowledged a later one; `sent_at` is not before that */
-    bool is_gone;    /* the stream does not have its message any more */
+    /* The client has acknowledged a later packet. `sent_at` is then no earlier than that acknowledgement. */
+    bool skipped;
+    bool is_gone; /* the stream does not have its message any more */
 };
 
 struct mqtt_entries {
@@ -383,24 +399,28 @@ struct mqtt_entries {
 HEAP_STRUCT(mqtt_heap, struct mqtt_entry *);
 
 struct mqtt_queue {
-    struct mqtt_entries retained; /* waiting; see retained_after */
-    struct mqtt_heap heap;        /* the other waiting ones, by stream sequence */
+    struct mqtt_entries retained; /* The waiting retained messages. See retained_after. */
+    struct mqtt_heap heap;        /* The other waiting entries, ordered by stream sequence. */
     struct mqtt_entries publishes, releases, parked;
     struct table by_id, by_source;
-    atomic_size_t bytes; /* of the stored messages that entries hold; deliveries on other loops add to it */
-    uint32_t behind;     /* feeds whose next message may be older than all that are waiting */
-    uint16_t last_id, id_offset; /* the last counted packet id; what a derived one adds to its sequence */
-    struct mqtt_entry *loading;  /* whose message is being loaded by its sequence; NULL: it has left */
+    /* The size of the stored messages that entries hold. Deliveries on other loops add to it. */
+    atomic_size_t bytes;
+    uint32_t behind; /* feeds whose next message may be older than all that are waiting */
+    /* The last packet id from the counter, and the offset that a derived packet id adds to its sequence. */
+    uint16_t last_id, id_offset;
+    /* The entry whose message is being loaded by its sequence, or NULL if that entry has left the queue. */
+    struct mqtt_entry *loading;
     bool load_is_open;
-    uint64_t must_save;  /* the last change that QoS 2 waits for */
+    uint64_t must_save;  /* The last change that must be saved before a QoS 2 exchange can continue. */
     int64_t merge_since; /* when the queue began to wait for the feeds that are behind; 0: it does not */
-    uint64_t outdated;   /* the change at which an entry last left that the record still lists */
+    /* The value of mqtt_session.changes when an entry that the record still lists was last completed. */
+    uint64_t outdated;
     /* The retained messages follow the reader's messages up to this sequence; 0: none. */
     uint64_t retained_after;
     /* These belong to pace.c. */
     int64_t acked_at, sent_at; /* when the client last acknowledged a packet, and was last sent a message */
     uint32_t unchecked;        /* bytes that were sent since the socket was last found to have room */
-    uint32_t largest;          /* of the messages that were sent */
+    uint32_t largest;          /* The size of the largest message that was sent. */
     uint64_t resending;        /* the sequence of an overdue message that is being loaded, or 0 */
     struct net_timer wake_timer, save_timer, hold_timer, resend_timer;
 };
@@ -428,7 +448,7 @@ void mqtt_queue_pubcomp(struct mqtt_session *s, uint16_t id);
 void mqtt_queue_set_backlog(struct mqtt_feed *f, bool backlog);
 /* Call this after f->suspended has changed. It parks or resumes the feed's unacknowledged entries. */
 void mqtt_queue_suspend(struct mqtt_feed *f);
-/* Does the same after a filter's `paused` has changed. */
+/* Like mqtt_queue_suspend, after a filter's `paused` has changed. */
 void mqtt_queue_pause(struct mqtt_session *s, struct mqtt_filter *f);
 /* Drops the feed's entries that have no packet id. */
 void mqtt_queue_drop_waiting(struct mqtt_feed *f);
@@ -455,10 +475,13 @@ bool mqtt_is_paced(struct client *c, bool wrote);
 /* ---- the messages that a session stores: writer.c ---- */
 
 enum mqtt_write_flags {
-    MQTT_WRITE_ORDERED = 1,  /* to $MQTT_msgs, whose leader keeps the order */
-    MQTT_WRITE_REPLACES = 2, /* a retained message, which is written again after an earlier one was */
-    MQTT_WRITE_WILL = 4,     /* no client repeats it, so it also waits for room in a full store */
-    MQTT_WRITE_ACKED = 8,    /* its client repeats it after a failure, so later ones must fail too */
+    MQTT_WRITE_ORDERED = 1, /* to $MQTT_msgs, whose leader keeps the order */
+    /* A retained message. It is written again if an earlier write had to be repeated. */
+    MQTT_WRITE_REPLACES = 2,
+    /* No client repeats the message, so the write also waits for room in a full store. */
+    MQTT_WRITE_WILL = 4,
+    /* The client repeats the message after a failure, so later writes must fail too. */
+    MQTT_WRITE_ACKED = 8,
 };
 
 /* `m` is the message that was written. Of a successful response only `seq` is set. */
@@ -468,7 +491,7 @@ typedef void mqtt_written_fn(void *ctx, const struct mqtt_message *m, const stru
  * callback, if `m` is NULL, on allocation failure, or after the loop has stopped. */
 bool mqtt_write(struct mqtt_session *s, struct mqtt_message *m, unsigned flags, mqtt_written_fn *fn,
                 void *ctx);
-/* Returns for how long the session's writes have stood still after a failure, or 0. */
+/* Returns for how long the session's writes have made no progress after a failure, or 0. */
 int64_t mqtt_writes_stall(const struct mqtt_session *s);
 /* Returns whether the session holds so many unconfirmed bytes that its client must wait. */
 bool mqtt_writes_are_many(const struct mqtt_session *s);
@@ -480,8 +503,9 @@ void mqtt_writes_await(struct mqtt_session *s);
 
 /* ---- sessions: session.c ---- */
 
-/* What holds the messages of a session's filters that are not shared. BOTH: a conversion is under way.
- * LOST: nothing does, because a Go server has saved the record of a session that had a queue. */
+/* The form in which JetStream keeps the messages for a session's unshared filters. BOTH: a conversion is
+ * under way. LOST: nothing keeps them, because a Go server has saved the record of a session that had a
+ * queue. */
 enum mqtt_form { MQTT_FORM_NONE, MQTT_FORM_CONSUMERS, MQTT_FORM_QUEUE, MQTT_FORM_BOTH, MQTT_FORM_LOST };
 
 /* The lifecycle of a session, as its record has it. Times are ns of Unix time. */
@@ -493,19 +517,23 @@ struct mqtt_lifecycle {
     int64_t connected;          /* when a client last connected */
     int64_t left;               /* when that client disconnected; 0: it has not, or its server crashed */
     int64_t silence;            /* in a cluster, the ns for which that client may be silent; 0: not known */
-    int64_t will_due;           /* when any server is to publish the will; 0: that is up to `origin` */
-    bool has_will;              /* the record has one; in an open session: it may have one */
-    enum mqtt_form form;        /* as it was read */
+    /* When any server is to publish the will. 0 leaves the will to the server `origin`. */
+    int64_t will_due;
+    /* The record has a will. In an open session, it means that the record may have one. */
+    bool has_will;
+    enum mqtt_form form; /* The form that the record had when it was read. */
 };
 
 typedef void mqtt_step(struct mqtt_session *s);
 
 struct mqtt_session {
-    struct table_item link; /* first; in the account's table while it is claimed */
+    /* Must be the first member. Links the session into the account's table while it is claimed. */
+    struct table_item link;
     atomic_uint refs;
     struct mqtt_account *account;
     struct net_loop *loop;
-    struct mqtt_waiter *waiters; /* for the end of the claim; under the account's lock */
+    /* The callbacks that wait for the end of the claim, guarded by the account's lock. */
+    struct mqtt_waiter *waiters;
     char hash[MQTT_HASH + 1];
     /* The rest belongs to the loop. */
     struct client *client; /* held until the session is finished; NULL: the reaper has opened it */
@@ -515,47 +543,51 @@ struct mqtt_session {
     mqtt_step *next;
     mqtt_step *converted; /* the step that follows mqtt_session_convert */
     uint32_t awaited;     /* requests that the next step waits for */
-    unsigned tries;       /* that the login has left */
+    unsigned tries;       /* The attempts that the login has left. */
     bool scheduled, claimed, finished, requested_handover, starting_requests;
     bool present;     /* there was a record */
     bool bound;       /* this server has saved the record, and owns the session */
     bool active;      /* CONNACK is sent */
     bool closed;      /* the connection has closed */
     bool abandoned;   /* a save or a deletion failed: write nothing more, and leave the rest to the reaper */
-    bool adopted;     /* the record had no delivery state */
+    bool adopted;     /* The record had no delivery state, as when a Go server has written it. */
     bool uncertain;   /* the last connection ended without a save */
-    bool has_staged;  /* $MQTT_qos2in may have messages of it */
+    bool has_staged;  /* $MQTT_qos2in may hold messages of this session. */
     bool handed_over; /* the other server may have saved the record since it was loaded */
-    bool took_over;   /* it may have closed another connection */
+    bool took_over;   /* The login may have closed another connection. */
     bool has_will;    /* the connection began with a will */
     bool arms_will;   /* the record is to hold the will of the open connection */
-    bool holds_note;  /* the reaper has given it its note about the will */
-    bool is_wanted;   /* another connection waits for its end */
-    bool store_is_full; /* that is why it is abandoned */
+    bool holds_note;  /* The reaper has handed its note about the will to this session. */
+    bool is_wanted;   /* Another connection waits for this session to end. */
+    bool store_is_full; /* The session was abandoned because the store is full. */
     bool queued;        /* its filters use the reader, and no consumers */
     bool queue_left;    /* a conversion has yet to delete its queue */
     bool keeps_queue;   /* its consumers could not be created, so this connection does without them */
     bool saving, save_again, save_required;
     struct mqtt_lifecycle lifecycle;
-    uint64_t seq;        /* of the record; 0: there is none */
+    uint64_t seq;        /* The record's sequence in $MQTT_sess, or 0 if there is no record. */
     int64_t owned_at;    /* a time at which no other server had taken the session; monotonic */
     int64_t saved_at;    /* when the record was last saved; monotonic */
-    uint64_t remote_seq; /* of the newest record that another server is known to have written */
+    uint64_t remote_seq; /* The sequence of the newest record that another server is known to have written. */
     uint64_t changes, saving_changes,
-        saved; /* counts changes; the count that is being saved, and that is saved */
+        /* A counter of changes, its value in the save that is running, and its value in the last completed
+         * save. */
+        saved;
     struct table filters;
-    size_t filter_bytes; /* an estimate of their size in the record */
+    size_t filter_bytes; /* An estimate of the size of the filters and feeds in the record. */
     size_t feed_count;
     struct mqtt_feed *reader, *pubrel, *shared, *strays;
-    char *rules; /* those of the last user, if a filter is restricted; otherwise NULL */
+    char *rules; /* The read rules of the last user if a filter is restricted, or NULL. */
     struct mqtt_reading reading;
     struct mqtt_matcher matcher;
     struct mqtt_order order;
-    struct mqtt_will *will;                     /* of a connection that has closed; NULL: none */
-    struct mqtt_writer *writer;                 /* NULL: no write is pending */
-    uint64_t publisher;                         /* for struct queue_order; 0: none is drawn yet */
-    uint32_t numbered, confirmed;               /* its last ordered write, and the last that has ended */
-    uint64_t saving_hash;                       /* of the record that is being saved */
+    struct mqtt_will *will;     /* The will of a connection that has closed, or NULL. */
+    struct mqtt_writer *writer; /* NULL: no write is pending */
+    /* The random publisher ID for struct queue_order, or 0 if none has been chosen yet. */
+    uint64_t publisher;
+    /* The number of the session's last ordered write, and of the last one that has ended. */
+    uint32_t numbered, confirmed;
+    uint64_t saving_hash;                       /* The hash of the record that is being saved. */
     struct mqtt_feed *requests, **requests_end; /* feeds that wait to send a request */
     uint32_t open_requests;
     uint32_t deletions; /* feeds that have left the session, and whose deletion has not ended */
@@ -591,8 +623,9 @@ bool mqtt_request_next_record(struct mqtt_account *a, struct net_loop *l, uint64
 /* Returns the request for the record with this hash. Its body is in `room`. */
 struct mqtt_request mqtt_record_get(const struct mqtt_account *a, const char *hash,
                                     char room[MQTT_RECORD_GET]);
-/* Judges the response to that request for a bound session. Returns MQTT_DONE if no other server has written
- * or deleted the record, MQTT_CONFLICT if one has, and MQTT_PASSING if the response does not tell. */
+/* Checks the response to mqtt_record_get for a bound session. Returns MQTT_DONE if no other server has
+ * written or deleted the record, MQTT_CONFLICT if one has, and MQTT_PASSING if the response does not show
+ * either. */
 enum mqtt_outcome mqtt_session_ownership(const struct mqtt_session *s, struct mqtt_js_response *answer);
 /* subscribe.c: frees s->batch, if there is one. */
 void mqtt_batch_free(struct mqtt_session *s);
@@ -645,11 +678,12 @@ static inline int64_t mqtt_session_expiry(const struct mqtt_session *s)
 
 enum mqtt_signal {
     MQTT_SIGNAL_LINK,            /* the queues' leader knows this server by this link id */
-    MQTT_SIGNAL_TAKEOVER,        /* a new connection on this server wants the session */
-    MQTT_SIGNAL_REMOTE_TAKEOVER, /* one on another server does */
+    MQTT_SIGNAL_TAKEOVER,        /* A new connection on this server is taking the session over. */
+    MQTT_SIGNAL_REMOTE_TAKEOVER, /* A new connection on another server is taking the session over. */
     MQTT_SIGNAL_REMOTE_SAVE,     /* another server has written the record with this sequence */
-    MQTT_SIGNAL_VERIFY, /* another server took this one for dead: check that the record is still there */
-    MQTT_SIGNAL_WANTS,  /* call mqtt_filters_want */
+    /* Another server has considered this one dead, so the session must check that its record still exists. */
+    MQTT_SIGNAL_VERIFY,
+    MQTT_SIGNAL_WANTS, /* call mqtt_filters_want */
     MQTT_SIGNAL_SHUTDOWN,
 };
 /* [any] takeover.c: posts a signal to the open session with this hash. `w`, if not NULL, is woken after that
@@ -676,8 +710,9 @@ bool mqtt_record_write(struct mqtt_session *s, struct codec_out *out);
 #define MQTT_OTHER_ID "stored session does not match client ID"
 /* Reads a record into an empty session. Returns NULL, or what is wrong: MQTT_OTHER_ID or another text. */
 const char *mqtt_record_read(struct mqtt_session *s, slice json);
-/* Reads only the lifecycle, from the response to a get. Returns the client id for the caller to free, or
- * NULL. Then the response has an error, perhaps a new one, unless the record is malformed. */
+/* Reads only the lifecycle, from the response to a get. Returns the client id, which the caller frees, or
+ * NULL. After NULL the response has an error, which this function may have set, unless the record is
+ * malformed. */
 char *mqtt_record_lifecycle(struct mqtt_js_response *answer, struct mqtt_lifecycle *lifecycle);
 /* Returns the best estimate of when a session lost its connection, given that its server no longer has it
  * open. */
@@ -728,11 +763,12 @@ void mqtt_set_subscribing(struct client *c, bool subscribing);
 /* Returns true, with the connection parked briefly, if the PUBLISH must be read again later because a
  * matching SUBSCRIBE on this server is still creating its consumers. */
 bool mqtt_wait_for_subscribers(struct client *c, const struct codec_mqtt_publish *p);
-/* Returns true likewise if a PUBLISH of QoS 0 could overtake the client's stored messages. */
+/* Like mqtt_wait_for_subscribers, for a PUBLISH of QoS 0 that could overtake the client's stored messages. */
 bool mqtt_wait_for_stored(struct client *c, const struct codec_mqtt_publish *p);
-/* Ends that wait for good, and handles the packets that it has held. That may close the connection. */
+/* Ends the wait of mqtt_wait_for_stored permanently, and handles the packets that it has held back. That may
+ * close the connection. */
 void mqtt_hurry(struct client *c);
-/* Handles UNSUBSCRIBE likewise. */
+/* Handles UNSUBSCRIBE. It joins the session's batch. */
 void mqtt_on_unsubscribe(struct client *c, const struct codec_mqtt_filters *p);
 /* Returns whether the packet that begins with this byte may be read before the batch has been answered. */
 bool mqtt_batch_admits(const struct client *c, uint8_t first);
@@ -741,7 +777,7 @@ void mqtt_batch_start(struct client *c, slice unread);
 
 /* ---- the wills that sessions keep: stored_will.c ---- */
 
-/* Returns a copy of a will whose slices point elsewhere, for this user. NULL: allocation failure. */
+/* Returns a deep copy of the will with this user, or NULL on allocation failure. */
 struct mqtt_will *mqtt_will_copy(const struct mqtt_will *w, slice user);
 /* Returns whether a record can hold the will. Without `h`, any size counts as fitting. */
 bool mqtt_will_is_storable(const struct mqtt_host *h, const struct mqtt_will *w);

@@ -4,7 +4,10 @@
 
 #include <stdlib.h>
 
-enum { STORED_WILL_MAX = 1 << 18, RECORD_BYTES = 1024 /* beside the will and the filters */ };
+enum {
+    STORED_WILL_MAX = 1 << 18,
+    RECORD_BYTES = 1024 /* The size of a record without its will and filters. */
+};
 
 struct mqtt_will *mqtt_will_copy(const struct mqtt_will *w, slice user)
 {
@@ -25,8 +28,9 @@ struct mqtt_will *mqtt_will_copy(const struct mqtt_will *w, slice user)
     return NULL;
 }
 
-/* A user who may write records must not reach the server's own subjects through one. Those begin with "$" and
- * a capital letter. A mosquitto bridge has its will below "$SYS/broker". */
+/* A user who may write records must not reach the server's own subjects through a stored will. Those subjects
+ * begin with "$" and a capital letter. "$SYS/broker" is allowed, because a mosquitto bridge has its will
+ * there. */
 bool mqtt_will_is_storable(const struct mqtt_host *h, const struct mqtt_will *w)
 {
     slice to = w->subject;

@@ -1,10 +1,10 @@
 /* SUBSCRIBE and UNSUBSCRIBE. Packets of one kind that have arrived together form a *batch*, which takes the
- * steps below once. The connection is not read until the batch is answered, but for pings and
+ * steps below once. The connection is not read until the batch is answered, except for pings and
  * acknowledgements if that takes long.
  *
- * SUBSCRIBE: add the filters, save the record, create the consumers or open the queue, take back what failed,
- * wait for the index of retained messages, send SUBACK and queue the retained messages. UNSUBSCRIBE: delete
- * the consumers, save the record, open the queue, send UNSUBACK. */
+ * SUBSCRIBE: add the filters, save the record, create the consumers or open the queue, remove the filters
+ * that failed, wait for the index of retained messages, send SUBACK and queue the retained messages.
+ * UNSUBSCRIBE: delete the consumers, save the record, open the queue, send UNSUBACK. */
 #include "mqtt/retained/retained.h"
 #include "mqtt/session/crossing.h"
 #include "mqtt/session/session.h"
@@ -13,8 +13,9 @@
 #include "base/list.h"
 #include <stdlib.h>
 
-#define RECORD_MAX  ((size_t)1 << 20)   /* or max_payload, if that is more */
-#define PING_DELAY  (3 * NS_PER_SECOND) /* for which a PINGRESP keeps its place after the replies */
+#define RECORD_MAX ((size_t)1 << 20) /* Bytes of a session record, unless max_payload is larger. */
+/* How long a PINGRESP is held back to keep its place after the batch's replies. */
+#define PING_DELAY  (3 * NS_PER_SECOND)
 #define READER_POLL (NS_PER_SECOND / 10)
 
 enum {
@@ -29,7 +30,7 @@ struct item {
     uint32_t options;
     uint8_t qos;
     uint8_t retain_handling;
-    uint8_t code; /* for SUBACK or UNSUBACK */
+    uint8_t code; /* The reason code for SUBACK or UNSUBACK. */
     bool is_new;
 };
 
@@ -37,7 +38,7 @@ struct packet {
     struct packet *next;
     uint16_t id;
     size_t count;
-    struct item items[]; /* their keys follow */
+    struct item items[]; /* The bytes of the items' keys follow the array. */
 };
 
 struct mqtt_batch {
@@ -45,9 +46,9 @@ struct mqtt_batch {
     enum codec_mqtt_type type;
     bool must_save;
     bool has_started, has_parked;
-    struct net_timer timer; /* lets pings through */
+    struct net_timer timer; /* Resumes reading after PING_DELAY, so that pings get their replies. */
     int64_t since;          /* when the present wait began */
-    uint64_t ticket;        /* of that wait: sync.h, retained.h */
+    uint64_t ticket;        /* The ticket that the present wait is for (sync.h, retained.h). */
 };
 
 #define EACH_ITEM(batch, item)                                                  \
@@ -163,7 +164,8 @@ static int64_t waited(const struct mqtt_session *s)
 }
 
 /* Returns whether the session's queue has its present filters. Otherwise `again` runs later, or the
- * connection is closed: a client then subscribes again, while most take a refusal as final. */
+ * connection is closed. A client subscribes again after a disconnect, whereas most clients treat a refusal in
+ * SUBACK as final. */
 static bool queue_is_current(struct mqtt_session *s, mqtt_step *again)
 {
     if (s->reader == NULL || s->reader->state == MQTT_FEED_READY)
@@ -243,7 +245,7 @@ static void await_hub(struct mqtt_session *s)
     answer_subscribe(s);
 }
 
-/* The filters are in force by now, so a value that the index lacks afterwards arrives through them. */
+/* The filters are active by now, so a value that the index does not have yet arrives through them later. */
 static void find_retained(struct mqtt_session *s)
 {
     struct mqtt_batch *b = s->batch;
@@ -279,8 +281,8 @@ static bool has_failed(const struct mqtt_feed *f)
     return f != NULL && f->state == MQTT_FEED_FAILED;
 }
 
-/* A filter is refused when its consumers could not be created, and gets QoS 1 when that of PUBRELs could not.
- */
+/* A filter is refused if its consumers could not be created. It is downgraded to QoS 1 if the PUBREL consumer
+ * could not be created. */
 static void check_consumers(struct mqtt_session *s)
 {
     struct mqtt_batch *b = s->batch;
@@ -333,7 +335,8 @@ static void save_filters(struct mqtt_session *s)
         save_if_needed(s, create_consumers);
 }
 
-/* Between servers the record travels as one message, so its size is a limit too. */
+/* Returns whether the session has room for the filter, and logs a refusal. Besides max_filters, the record's
+ * size is limited, because it travels between servers as one message. */
 static bool has_room(struct mqtt_session *s, const struct item *item, bool is_new)
 {
     const struct mqtt_settings settings = mqtt_settings_now(s->account->host);
@@ -374,7 +377,7 @@ static uint8_t add_filter(struct mqtt_session *s, struct item *item)
         return MQTT_QUOTA;
     }
     bool lowered = was_stored && item->qos == 0 && s->queued && f->group.len == 0;
-    /* A filter that goes up from QoS 0 gets messages directly until its consumer exists. */
+    /* A filter that is raised from QoS 0 gets messages directly until its consumer exists. */
     bool stored_now = lowered || (item->qos > 0 && (f == NULL || was_stored));
     if (slice_starts(subject, SLICE_LIT("$MQTT.")) ||
         !mqtt_listen(s->client, item->key, stored_now,
@@ -489,6 +492,6 @@ void mqtt_batch_start(struct client *c, slice unread)
         return;
     b->has_started = true;
     (void)net_arm(s->loop, &b->timer, s->loop->now + PING_DELAY, on_batch_timer,
-                  s); /* Otherwise pings wait. */
+                  s); /* If the timer cannot be armed, pings wait for the end of the batch. */
     mqtt_session_then(s, b->type == CODEC_MQTT_SUBSCRIBE ? save_filters : save_removals);
 }

@@ -29,7 +29,8 @@ static void evict(struct mqtt_session *s, bool remote)
         mqtt_hurry(c);
     if (c == NULL || s->closed)
         return;
-    /* A rate limit may hold its last messages and its DISCONNECT. The new connection waits for them. */
+    /* A rate limit may be holding back the old connection's last messages and its DISCONNECT. The new
+     * connection waits for them. */
     if (!s->abandoned && !c->conn.closing && principal_finish_input(&c->principal, &c->conn))
         return;
     mqtt_quoted(id, "", slice_str(s->id));
@@ -160,7 +161,8 @@ slice mqtt_probe_subject(const char *node, bool verify, char out[MQTT_NAME])
 struct peer_reply {
     struct mqtt_waiter waiter;
     struct mqtt_account *account;
-    bool was_not_open; /* so the record that the other server has loaded needs no second look */
+    /* The session was not open here, so the other server need not load the record again. */
+    bool was_not_open;
     char subject[];
 };
 
@@ -213,7 +215,7 @@ static bool is_our_domain(const struct mqtt_account *a, slice domain)
                     a->has_domain ? slice_str(a->domain) : client_settings(a->host->clients)->info.domain);
 }
 
-/* [any loop] $MQTT.JSA.<node>.SP.<hash>.<token> */
+/* [any loop] Handles the PubAck of a session record, on $MQTT.JSA.<node>.SP.<hash>.<token>. */
 static enum delivery_verdict take_ack(struct delivery_service *s, struct delivery *d, struct origin *from,
                                       struct message *m)
 {

@@ -60,8 +60,8 @@ bool mqtt_wait_for_subscribers(struct client *c, const struct codec_mqtt_publish
     struct mqtt *m = mqtt_of(c);
     int64_t now = c->conn.loop->now;
     if (p->qos == 0 && p->retain && m->greeted && mqtt_writes_are_many(m->session))
-        return net_conn_pause(&c->conn,
-                              now + 10 * WAIT_POLL); /* no acknowledgement holds this publisher back */
+        /* QoS 0 has no acknowledgement that would slow this publisher down. */
+        return net_conn_pause(&c->conn, now + 10 * WAIT_POLL);
     if (p->qos == 0 || !m->greeted || now < m->may_wait_at)
         return false;
     int64_t waited = m->waits_since == 0 ? 0 : now - m->waits_since;
@@ -85,16 +85,17 @@ static void end_wait(struct client *c)
         net_conn_resume(&c->conn);
 }
 
-/* Returns for how long stored messages have waited for a retry, or 0 if they do not or QoS 0 has waited
- * enough. */
+/* Returns for how long the client's stored messages have waited for a retry. Returns 0 if they are not
+ * waiting, or have waited so long that QoS 0 should no longer be held back. */
 static int64_t retry_wait(const struct mqtt *m)
 {
     int64_t stall = m->session != NULL ? mqtt_writes_stall(m->session) : 0;
     return stall < MQTT_BRIEFLY ? stall : 0;
 }
 
-/* A wait is repaid by as much time without one. A retry or one long wait means a fault and not a fast
- * publisher, so the first does not count and the second only in part. */
+/* Ends a wait for stored messages, which must be repaid by as much time without waiting. A retry or a very
+ * long wait indicates a fault rather than a fast publisher. So a retry does not count, and a long wait counts
+ * only in part. */
 static void on_waited(void *ctx, const struct mqtt_reply *reply)
 {
     struct client *c = ctx;
@@ -110,7 +111,7 @@ static void on_waited(void *ctx, const struct mqtt_reply *reply)
     net_conn_unhold(&c->conn);
 }
 
-/* After a failure the message goes out all the same: QoS 0 does not depend on the store. */
+/* The QoS 0 message is published even after a failed flush, because it does not depend on the store. */
 static void on_flushed(void *ctx, const struct mqtt_reply *reply)
 {
     if (retry_wait(mqtt_of(ctx)) == 0)

@@ -1,14 +1,14 @@
-/* Stores the messages that a session publishes, in their order and through passing failures.
+/* Stores the messages that a session publishes, in their order and through transient failures.
  *
- * Writes are pipelined. After an error or a silence only the oldest is repeated, and when that has succeeded
- * the others follow it again. The leader of $MQTT_msgs refuses a message whose predecessor it lacks, and
- * recognizes a repeat (jetstream/mqtt_queues/publishers.c). A new leader cannot recognize one, so a message
- * of QoS 1 may then be stored twice. Messages of QoS 2 and wills have a message ID.
+ * Writes are pipelined. After an error or a missing reply, only the oldest write is repeated. When that has
+ * succeeded, the others are sent again. The leader of $MQTT_msgs refuses a message whose predecessor it
+ * lacks, and recognizes a repeat (jetstream/mqtt_queues/publishers.c). A new leader cannot recognize one, so
+ * a message of QoS 1 may then be stored twice. Messages of QoS 2 and wills have a message ID.
  *
  * A late repeat must not follow what the client has since published over another connection. So retries end
- * when another connection wants the session, and a server that may have missed that reads the record first.
- * After the process has stood still, that also holds for a first attempt, whose PUBLISH may be old.
- */
+ * when another connection takes the session over, and a server that may have missed a takeover reads the
+ * record first. After the process has been paused, that also holds for a first attempt, whose PUBLISH may be
+ * old. */
 #include "mqtt/session/session.h"
 
 #include "base/list.h"
@@ -28,11 +28,12 @@
 struct write {
     struct write *next;
     struct mqtt_writer *writer;
-    struct mqtt_pending_request *call; /* NULL: it has ended, or waits for another attempt */
+    /* The request in flight, or NULL if the write has ended or waits for another attempt. */
+    struct mqtt_pending_request *call;
     struct mqtt_message *message;
     mqtt_written_fn *fn;
     void *ctx;
-    uint64_t seq; /* when it has ended; 0: with MQTT_CONFLICT */
+    uint64_t seq; /* The stream sequence, once the write has ended. 0 then means MQTT_CONFLICT. */
     int64_t since, full_until;
     uint32_t number;
     unsigned flags;
@@ -42,10 +43,12 @@ struct write {
 struct mqtt_writer {
     struct mqtt_session *session;
     struct write *first, *last;
-    struct mqtt_pending_request *pause; /* before the next attempt, or the read of the record */
-    struct net_timer timer;             /* looks for a silence */
-    int64_t progress_at, tried_at;      /* when the first write became the first, and was last sent */
-    int64_t asked_at;                   /* when the record was last requested */
+    /* The pause before the next attempt, or the pending read of the record. */
+    struct mqtt_pending_request *pause;
+    struct net_timer timer; /* Detects a missing reply. */
+    /* When the first write reached the head of the list, and when it was last sent. */
+    int64_t progress_at, tried_at;
+    int64_t asked_at; /* when the record was last requested */
     size_t bytes;
     bool stalled; /* a write has failed, so new ones wait */
     bool awaited;
@@ -71,7 +74,8 @@ static int64_t retry_timeout_of(const struct write *x)
                                       : atomic_load(&x->writer->session->account->host->api_timeout);
 }
 
-/* A will needs no check, because its session may have ended and its record decides who publishes it. */
+/* Returns true if the process was paused since the session was last known to be owned. A will needs no check,
+ * because its session may have ended and its record decides which server publishes it. */
 static bool may_be_stale(const struct mqtt_session *s, unsigned flags)
 {
     return s->claimed && !(flags & MQTT_WRITE_WILL) &&
@@ -104,7 +108,7 @@ static void warn_of_late_value(const struct write *x)
         LOG_SLICE(a->account->name), LOG_SLICE(subject));
 }
 
-/* Takes back the attempts of the writes after the first. */
+/* Cancels the requests of all writes after the first, so that they are sent again. */
 static void go_back(struct mqtt_writer *w)
 {
     for (struct write *x = w->first->next; x != NULL; x = x->next) {
@@ -115,7 +119,7 @@ static void go_back(struct mqtt_writer *w)
 
 /* ---- the end of writes ---- */
 
-/* The callback may add writes. */
+/* Ends the first write and runs its callback, which may add writes. */
 static void end_first(struct mqtt_writer *w, const struct mqtt_js_response *answer)
 {
     struct write *x = w->first;
@@ -126,8 +130,8 @@ static void end_first(struct mqtt_writer *w, const struct mqtt_js_response *answ
     w->progress_at = w->tried_at = now_of(w);
     if (x->flags & MQTT_WRITE_ORDERED)
         w->session->confirmed = x->number;
-    /* The reply to the write can come before the news of the takeover, and after the request for a handover.
-     */
+    /* The reply to the write can arrive after the request for a handover, and before this server learns of
+     * the takeover. */
     if ((x->flags & MQTT_WRITE_REPLACES) && x->was_sent && w->session->is_wanted &&
         !w->session->account->host->alone && now_of(w) - x->since >= MQTT_HANDOVER_TIMEOUT)
         warn_of_late_value(x);
@@ -151,7 +155,8 @@ static bool resume(struct mqtt_writer *w)
     return w->first != NULL && w->first->call != NULL;
 }
 
-/* Fails the first write. A will may follow it in any case. */
+/* Fails the first write. If that was to be acknowledged or the error is transient, the following writes fail
+ * too, up to the next will. */
 static void fail_first(struct mqtt_writer *w, const struct mqtt_js_response *failure)
 {
     bool spreads = (w->first->flags & MQTT_WRITE_ACKED) || failure->outcome == MQTT_PASSING;
@@ -221,7 +226,8 @@ static void on_record(void *ctx, const struct mqtt_reply *r)
     free(answer.memory);
 }
 
-/* On a narrow link the read also waits for the first attempt to pass, whose reply then cancels it. */
+/* Repeats the first write. With other servers it first reads the record, to check that this server still owns
+ * the session. On a slow link that read queues after the first attempt, whose reply then cancels it. */
 static void retry(void *ctx, const struct mqtt_reply *unused)
 {
     struct mqtt_writer *w = ctx;
@@ -244,8 +250,8 @@ static void retry_later(struct mqtt_writer *w, const struct mqtt_js_response *fa
     int64_t lasted = now_of(w) - w->progress_at;
     bool waits_for_room = (w->first->flags & MQTT_WRITE_WILL) && failure->outcome == MQTT_FULL;
     int64_t pause = waits_for_room ? NS_PER_SECOND : REFUSAL_PAUSE + mqtt_backoff(lasted);
-    /* Only $MQTT_msgs says that offline queues are making room. A burst of staged QoS 2 messages gives them a
-     * moment. */
+    /* Only $MQTT_msgs reports that offline queues are making room. So the write of a staged QoS 2 message
+     * waits briefly for room in any case. */
     waits_for_room |=
         w->first->flags == MQTT_WRITE_ACKED && failure->outcome == MQTT_FULL && lasted < SILENCE;
     mqtt_cancel(&w->pause);
@@ -273,7 +279,8 @@ static void on_reply(void *ctx, const struct mqtt_reply *r)
     free(answer.memory);
 }
 
-/* A leader that knows no order would store a repeat, so it gets more time. */
+/* Returns true if the reply to the first write is overdue. A leader that does not track the order of writes
+ * would store a repeat twice, so it gets more time. */
 static bool is_silent(const struct mqtt_writer *w)
 {
     const struct mqtt_account *a = w->session->account;
@@ -346,7 +353,7 @@ bool mqtt_write(struct mqtt_session *s, struct mqtt_message *m, unsigned flags, 
     w->bytes += size_of(x);
     QUEUE_APPEND(w, x, next);
     if (w->first == x && may_be_stale(s, flags) && x->call == NULL)
-        (void)resume(w); /* After a failure the timer finds the silence. */
+        (void)resume(w); /* If this fails, the timer notices the missing reply. */
     return true;
 }
 

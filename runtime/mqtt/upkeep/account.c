@@ -1,5 +1,4 @@
-/* What MQTT keeps for an account: its streams, made at the first login, its sessions and retained messages.
- */
+/* Opens and frees the MQTT state of an account. Its streams are looked up, and created at the first login. */
 #include "base/container_of.h"
 #include "delivery/mqtt_warnings.h"
 #include "mqtt/upkeep/reaper.h"
@@ -21,9 +20,9 @@ enum {
     ERR_NO_TIERED_LIMITS = 10120,
 };
 
-/* The streams in the order in which they are looked for. */
+/* The description of one MQTT stream. `specs` lists them in the order in which they are looked up. */
 struct stream_spec {
-    const char *what; /* in errors */
+    const char *what; /* The stream's description in error texts. */
     const char *name, *subjects, *retention, *discard;
     int per_subject; /* max_msgs_per_subject, 0: none */
     bool new_per_subject;
@@ -37,11 +36,12 @@ static const struct stream_spec specs[] = {
 };
 #define SPECS (sizeof specs / sizeof specs[0])
 
-/* ---- who waits ---- */
+/* ---- waiting logins ---- */
 
 static void ask_next(struct mqtt_account *a);
 
-/* Logins that have joined a passive attempt find no error after its failure, and make their own. */
+/* Ends an attempt to open the account, and wakes the waiting logins. A failed passive attempt records no
+ * error, so that logins which have joined it make their own attempt. */
 static void end_building(struct mqtt_account *a, const char *error)
 {
     pthread_mutex_lock(&a->lock);
@@ -80,7 +80,8 @@ static slice stream_config(const struct mqtt_account *a, const struct stream_spe
     return slice_make(out, (size_t)n);
 }
 
-/* Warns of a stream with other replicas than are configured, or with fewer than this cluster could hold. */
+/* Warns of a stream whose number of replicas differs from the configured one, or is lower than this cluster
+ * could hold. */
 static void compare_replicas(const struct mqtt_account *a, const struct stream_spec *s, int64_t have)
 {
     const struct mqtt_settings settings = mqtt_settings_now(a->host);
@@ -195,7 +196,8 @@ static void on_stream(void *ctx, const struct mqtt_reply *r)
                  mqtt_error_text(&answer.error, why));
     if (ok)
         compare_replicas(a, &specs[b->at], answer.config.replicas);
-    b->retained_end = answer.state.last_seq; /* That stream is the last. */
+    /* $MQTT_rmsgs is looked up last, so its value is the one that stays. */
+    b->retained_end = answer.state.last_seq;
     if (ok && b->at == 0 && !a->was_ready)
         adopt_token(a, r->data);
     if (ok && answer.state.messages > 0) {
@@ -236,8 +238,8 @@ static void on_pong(void *ctx, const struct mqtt_reply *r)
     free(pong.memory);
 }
 
-/* Logins wait for this, so that a lost queue misses none of their messages. A failure is left to
- * mqtt_link_tick. */
+/* Restores lost queues before the account is ready, so that they miss no message of the waiting logins.
+ * mqtt_link_tick retries after a failure. */
 static void restore_queues(struct mqtt_account *a)
 {
     char subject[MQTT_NAME];
@@ -291,7 +293,8 @@ static bool open_account(struct mqtt_account *a, struct net_loop *l, struct mqtt
     return false;
 }
 
-/* A single server sends no pings without connected sessions, so it looks here for a deleted stream. */
+/* A single server sends no pings without connected sessions, so it checks here whether the stream was
+ * deleted. */
 bool mqtt_account_ready(struct mqtt_account *a, struct net_loop *l, struct mqtt_waiter *w)
 {
     char room[MQTT_NAME];
@@ -302,9 +305,10 @@ bool mqtt_account_ready(struct mqtt_account *a, struct net_loop *l, struct mqtt_
     return open_account(a, l, w);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
-/* The account's own configuration goes before that of the block. Under the host's lock. */
+/* Chooses the account's JetStream domain. The account's own default takes precedence over that of the mqtt
+ * block. The host's lock is held. */
 static void choose_domain(struct mqtt_account *a)
 {
     const struct mqtt_host *h = a->host;
@@ -369,7 +373,8 @@ struct mqtt_account *mqtt_account_of(struct mqtt_host *h, struct account *accoun
     return a;
 }
 
-/* The stream of the sessions shows itself by its subscription, also from beyond a route or leaf link. */
+/* An existing $MQTT_sess is recognized by its subscription, which is also visible across a route or leaf
+ * link. */
 void mqtt_account_discover(struct mqtt_host *h, struct net_loop *l, struct account *account)
 {
     struct mqtt_account probe = {.host = h, .account = account};
@@ -387,7 +392,7 @@ void mqtt_account_discover(struct mqtt_host *h, struct net_loop *l, struct accou
     open_account(a, l, NULL);
 }
 
-/* The loops are joined, and the account's subscriptions go with it. */
+/* The loops have been joined. The subscriptions are freed with the NATS account. */
 void mqtt_account_free(struct mqtt_account *a, struct epoch_reader *r)
 {
     mqtt_migration_free(a);

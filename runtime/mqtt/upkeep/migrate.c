@@ -1,6 +1,6 @@
-/* Sessions of old versions of the Go server had a stream each, "$MQTT_sess_<hash>": their records move into
- * the one stream when that is made. One at a time; what fails is tried again later, and nobody waits for
- * that. */
+/* Old versions of the Go server had one stream for each session, "$MQTT_sess_<hash>". When $MQTT_sess is
+ * created, their records are moved into it, one at a time. Failed moves are retried later, and logins do not
+ * wait for those retries. */
 
 #include "mqtt/upkeep/upkeep.h"
 
@@ -18,7 +18,7 @@ struct mqtt_migration {
     struct mqtt_account *account;
     struct net_loop *loop;
     void (*done)(struct mqtt_account *);
-    struct codec_out names; /* of the streams, each with its NUL */
+    struct codec_out names; /* The names of the old streams, each with its NUL. */
     size_t at, count, moved;
     bool failed;
     struct net_timer timer;
@@ -136,7 +136,8 @@ static void again(void *ctx)
     ask_names(ctx);
 }
 
-/* The first round is over: logins go on, whatever is left. */
+/* Ends a round, and schedules another if a move has failed. Logins continue after the first round, whatever
+ * is left. */
 static void end_round(struct mqtt_migration *g)
 {
     struct log *log = g->account->host->clients->log;

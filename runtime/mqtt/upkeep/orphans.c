@@ -12,9 +12,10 @@ struct sweep {
     struct net_loop *loop;
     /* Handles the next response, and returns whether it has sent another request. */
     bool (*step)(struct sweep *, const struct mqtt_js_response *);
-    uint64_t fence;      /* the end of $MQTT_sess at the start; a later session has a higher one */
-    uint64_t seq;        /* of the present entry */
-    uint64_t reads_left; /* Entries may be rewritten faster than they are read. */
+    /* The last sequence of $MQTT_sess when the sweep began. A later session has a higher one. */
+    uint64_t fence;
+    uint64_t seq;        /* The sequence of the current queue entry. */
+    uint64_t reads_left; /* Bounds the sweep, because entries may be rewritten faster than they are read. */
     char hash[MQTT_HASH + 1];
 };
 

@@ -11,40 +11,44 @@
 #define TICK        (2 * NS_PER_SECOND)
 #define RETRY       (2 * NS_PER_SECOND)
 #define AFTER_DOUBT NS_PER_SECOND
-#define PEER_DEAD   (20 * NS_PER_SECOND) /* without a reply to a probe */
+/* A server that has replied to no probe for this long counts as dead. */
+#define PEER_DEAD   (20 * NS_PER_SECOND)
 #define PEER_FORGET (86400 * NS_PER_SECOND)
-/* of that time, for which this server must have reached the store */
+/* Another server counts as dead only if this server has reached the store for this long without a failure. */
 #define STORE_STEADY (10 * NS_PER_SECOND)
-/* after a start, in which the clients of the last process can return */
+/* The time after a start in which the clients of the previous process can reconnect before their wills are
+ * published. */
 #define WILL_GRACE (5 * NS_PER_SECOND)
 #define SWEEP_MAX  (3600 * NS_PER_SECOND)
 #define BUSY_DELAY (NS_PER_SECOND / 10)
 
 enum { BUSY_MAX = 128, BUSY_WILLS_MAX = 2048, RANGES_MAX = 128, PEERS_MAX = 1024 };
 
-/* What this server knows better than the record about the will of a closed connection: that it is published
- * or withdrawn, or a will that is due, does not fit into the record, or is to be published at a shutdown. */
+/* This server's knowledge about the will of a closed connection, which overrides the record. Either the will
+ * has been published or withdrawn, or the note holds a will that is due, does not fit into the record, or
+ * must be published at a shutdown. */
 struct will_note {
-    int64_t connected;      /* names the connection; 0: there is no note */
-    struct mqtt_will *will; /* NULL: the will in the record is void */
-    int64_t due;            /* monotonic */
-    bool is_stored;         /* the record has had a copy */
+    /* The connect time, which identifies the connection. 0 means that there is no note. */
+    int64_t connected;
+    struct mqtt_will *will; /* NULL if the will in the record must not be published. */
+    int64_t due;            /* When the will is due, by the monotonic clock. */
+    bool is_stored;         /* The will was also stored in the record. */
 };
 
 /* A session whose record must be read at a certain time. */
 struct watch {
-    struct table_item link; /* first */
+    struct table_item link; /* Must be the first member. */
     struct mqtt_reaper *reaper;
     struct net_timer timer;
     struct will_note note;
-    bool has_will;       /* as the scan has seen it */
+    bool has_will;       /* The record had a will when the scan read it. */
     bool reading, again; /* again: the record has changed during the read */
     char hash[MQTT_HASH + 1];
 };
 
 /* Another server that has had connections whose sessions can end. */
 struct peer {
-    struct table_item link; /* first */
+    struct table_item link; /* Must be the first member. */
     struct mqtt_reaper *reaper;
     int64_t heard_at;
     int64_t silent_at; /* Unix time at or before which its last unanswered probe was sent */
@@ -58,7 +62,7 @@ struct mqtt_reaper {
     struct net_task start;
     struct net_timer tick;
     struct table watches, peers;
-    atomic_uint wills;   /* that wait */
+    atomic_uint wills;   /* The number of wills that wait in notes. */
     atomic_bool changed; /* there may be records after `scanned` */
     uint64_t scanned;    /* the last sequence that a scan has covered or is covering */
     unsigned scanning;   /* the open requests of the scan */
@@ -66,7 +70,7 @@ struct mqtt_reaper {
     int64_t started_at, swept_at;
     int64_t cut_off_at; /* when a probe of the store last failed */
     bool rescan, stopped;
-    /* What the scan has judged the records by. */
+    /* The settings under which the scan has evaluated the records. */
     bool uses_queues;
     int64_t session_expiry;
 };
@@ -95,7 +99,8 @@ static bool is_ours(const struct mqtt_reaper *r, const struct mqtt_lifecycle *li
     return r->account->host->alone || strcmp(lifecycle->origin, r->account->host->node) == 0;
 }
 
-/* A note ends when its client has come back, and when another server has taken the stored will. */
+/* Returns whether the note is still valid. It ends when its client has reconnected, or another server has
+ * taken over the stored will. */
 static bool note_applies(const struct watch *w, const struct mqtt_lifecycle *lifecycle)
 {
     const struct will_note *n = &w->note;
@@ -164,7 +169,7 @@ static struct peer *peer_of(struct mqtt_reaper *r, const char *node)
     return p;
 }
 
-/* Returns in how many ns the server that wrote the record counts as done with it. */
+/* Returns in how many ns the session counts as abandoned by the server that wrote its record, or NEVER. */
 static int64_t orphaned_in(struct mqtt_reaper *r, const struct mqtt_lifecycle *lifecycle)
 {
     if (is_ours(r, lifecycle))
@@ -173,8 +178,8 @@ static int64_t orphaned_in(struct mqtt_reaper *r, const struct mqtt_lifecycle *l
         lifecycle->created == 0 ? NULL : peer_of(r, lifecycle->origin); /* Go servers answer no probe */
     if (p == NULL || !p->dead)
         return NEVER;
-    /* The server may only be cut off. Its client gets the time that it would have if it were silent itself.
-     */
+    /* The server may only be partitioned from this one. So its client first gets its whole keep-alive
+     * timeout. */
     int64_t grace = p->heard_at + lifecycle->silence - r->loop->now;
     if (grace > 0)
         return grace;
@@ -202,7 +207,8 @@ static int64_t due_in(struct mqtt_reaper *r, const struct mqtt_lifecycle *lifecy
     return at == NEVER ? NEVER : mqtt_clock_check(r->account->host) ? at - wall_now(r) : 5 * RETRY;
 }
 
-/* The save has made the will this server's. A full store does not delay one that was its own already. */
+/* Publishes a due will, and then closes or converts the session. A successful save has made this server
+ * responsible for the will. A full store does not delay a will that this server already held in a note. */
 static void convert(struct mqtt_session *s)
 {
     if (s->bound || (s->store_is_full && s->holds_note))
@@ -213,7 +219,8 @@ static void convert(struct mqtt_session *s)
         mqtt_session_convert(s, mqtt_session_close);
 }
 
-/* Gives the session the will that counts, and sets `will_due` to 0 if that is to be published now. */
+/* Gives the session the valid will, from the note or else from the record. Sets `will_due` to 0 if that will
+ * is to be published now. */
 static void choose_will(struct watch *w, struct mqtt_session *s, int64_t now)
 {
     struct mqtt_lifecycle *life = &s->lifecycle;
@@ -229,8 +236,8 @@ static void choose_will(struct watch *w, struct mqtt_session *s, int64_t now)
         life->will_due = 0;
 }
 
-/* Records when the session lost its connection, and marks it as clean if it is over. Closing does the rest.
- */
+/* Records when the session lost its connection, and marks it as clean if it has expired. mqtt_session_close
+ * then deletes a clean session. */
 static void reap(struct watch *w, slice id, enum mqtt_form form, const struct mqtt_js_message *record)
 {
     struct mqtt_reaper *r = w->reaper;
@@ -239,8 +246,8 @@ static void reap(struct watch *w, slice id, enum mqtt_form form, const struct mq
         schedule(w, RETRY);
         return;
     }
-    /* An open session watches itself when it closes; the write below fails if it has closed since the read.
-     */
+    /* An open session is handed to the reaper when it closes. The save below fails if it has closed since the
+     * read. */
     if (mqtt_session_claim(s, false) != MQTT_CLAIMED || mqtt_record_read(s, record->data) != NULL) {
         if (w->note.connected != 0 || s->claimed)
             schedule(w, s->claimed ? 30 * RETRY : BUSY_DELAY);
@@ -321,7 +328,7 @@ struct range {
 static void scan(struct range range);
 static void find_end(struct mqtt_reaper *r);
 
-/* Has the next scan begin after this sequence at the latest. */
+/* Makes the next scan cover all records after this sequence. */
 static void scan_again(struct mqtt_reaper *r, uint64_t after)
 {
     r->scanned = after < r->scanned ? after : r->scanned;
@@ -424,7 +431,7 @@ static void on_probed(void *ctx, const struct mqtt_reply *reply)
     struct mqtt_reaper *r = p->reaper;
     p->probing = false;
     if (r->loop->now - r->tick.at > TICK)
-        return; /* This process has stood still, and the next tick notes that. */
+        return; /* This process was paused, which the next tick records. */
     if (reply->failed != NULL)
         p->silent_at = wall_now(r) - TICK;
     if (reply->failed == NULL) {
@@ -440,7 +447,8 @@ static void on_probed(void *ctx, const struct mqtt_reply *reply)
     }
 }
 
-/* The silence of the others proves nothing to a server that is cut off itself. */
+/* Records a failed probe of the store. A server that is cut off itself must not conclude that the others are
+ * dead. */
 static void on_store_probed(void *ctx, const struct mqtt_reply *reply)
 {
     struct mqtt_reaper *r = ctx;
@@ -459,8 +467,8 @@ static void probe_store(struct mqtt_reaper *r)
         r->cut_off_at = r->loop->now;
 }
 
-/* A server that returns after it was taken for dead is told to verify its sessions, which may have been
- * ended. */
+/* A server that returns after it was considered dead is asked to verify its sessions, which may have been
+ * ended meanwhile. */
 static void probe_peers(struct mqtt_reaper *r)
 {
     char subject[MQTT_NAME];
@@ -476,10 +484,12 @@ static void probe_peers(struct mqtt_reaper *r)
         probe_store(r);
 }
 
-/* Returns whether the records have to be judged again. */
+/* Records the current settings, and returns whether they have changed, so that all records must be evaluated
+ * again. */
 static bool follow_settings(struct mqtt_reaper *r)
 {
-    /* A store that midge has opened without serving a client stays fit for the Go server. */
+    /* Sessions are converted to queues only after a login, so that a store that midge has merely opened stays
+     * usable by the Go server. */
     bool uses_queues = mqtt_uses_queues(r->account) && r->account->has_logins;
     int64_t session_expiry = mqtt_expiry_in_force(r->account->host, 0);
     bool changed = uses_queues != r->uses_queues || session_expiry != r->session_expiry;
@@ -500,7 +510,7 @@ static void sweep_if_due(struct mqtt_reaper *r)
 static void on_tick(void *ctx)
 {
     struct mqtt_reaper *r = ctx;
-    if (r->loop->now - r->tick.at > TICK) /* This process has stood still. */
+    if (r->loop->now - r->tick.at > TICK) /* This process was paused. */
         r->cut_off_at = r->loop->now;
     mqtt_clock_start(r->account->host);
     r->rescan |= follow_settings(r);

@@ -1,5 +1,7 @@
 /* upkeep.h: opens an account's MQTT state, and tidies its streams. core.h has the rules for threads and
- * errors. */
+ * errors.
+ *
+ * Tests: test_mqtt_cases, test_mqtt_sim, tests/scenarios/mqtt/mqtt_records.scn */
 #ifndef MQTT_UPKEEP_UPKEEP_H
 #define MQTT_UPKEEP_UPKEEP_H
 

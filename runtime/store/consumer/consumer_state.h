@@ -4,7 +4,9 @@
  * one changes nothing. The encoded form is o.dat version 2, which is also the body of a consumer's raft
  * snapshot; versions 1 and 2 are read. lasts_through, skipped_through, filters and remarks follow the Go
  * server's fields, and that server ignores them. Owner: one thread. Zeroed memory is the state of a new
- * consumer. */
+ * consumer.
+ *
+ * Tests: test_store_consumer, test_store_consumer_faults, test_store_consumer_jobs */
 #ifndef STORE_CONSUMER_CONSUMER_STATE_H
 #define STORE_CONSUMER_CONSUMER_STATE_H
 

@@ -1,4 +1,4 @@
-/* The entry of a text has its address in `a` and its length in `b`. */
+/* For a text remark, the seqmap entry has the text's address in `a` and its length in `b`. */
 #include "store/consumer/remarks.h"
 
 static bool is_text(enum remark_kind kind)

@@ -13,37 +13,46 @@
 #include "store/store.h"
 
 #define REMARK_TEXT_MAX 1024
-#define REMARK_ONLY     1 /* the key of a kind that has one remark */
+#define REMARK_ONLY     1 /* The key for the kinds that have only one remark. */
 
-/* These values are stored. */
+/* These values are stored on disk, and must not change. */
 enum remark_kind {
-    /* By pending message, with which they end: */
-    REMARK_QUEUED = 1, /* it is to be delivered again now; a: its place among such messages */
-    REMARK_DELAYED,    /* a NAK has delayed it; b: the ack wait that its delivery time assumes */
-    REMARK_REASON,     /* text: why a client has terminated it */
-    REMARK_REDRIVEN,   /* a: the next consumer sequence at its redrive, b: the time of that */
-    /* Others: */
-    REMARK_KEPT,  /* by redriven message; a: its dead letter, which stays for now, b: the hash of the letter's
-                     ID */
-    REMARK_SPENT, /* by dead letter that is to be deleted; b: the hash of its ID */
-    REMARK_LETTERS, /* text: the stream (key 1) and the domain (key 2) of those dead letters */
-    REMARK_PASSED,  /* a: no message before this sequence is left to deliver, even with other filters */
-    REMARK_RESET, /* a: a reset has moved the consumer to this sequence, beyond the stream's end, b: it owes a
-                     sweep */
+    /* The key of these kinds is the sequence of a pending message. The remark ends when the message is no
+     * longer pending. */
+    REMARK_QUEUED = 1, /* The message is due for redelivery. a: its position among such messages. */
+    REMARK_DELAYED,    /* A NAK has delayed the message. b: the ack wait that its delivery time assumes. */
+    REMARK_REASON,     /* text: the reason that a client gave for terminating the message. */
+    /* The message was redriven. a: the next consumer sequence at that time. b: the time of the redrive. */
+    REMARK_REDRIVEN,
+    /* The other kinds: */
+    /* key: a redriven message. a: the sequence of its dead letter, which is kept for now. b: the hash of the
+     * dead letter's ID. */
+    REMARK_KEPT,
+    REMARK_SPENT, /* key: a dead letter that is to be deleted. b: the hash of its ID. */
+    /* text: the stream (key 1) and the domain (key 2) that hold the dead letters of REMARK_KEPT and
+     * REMARK_SPENT. */
+    REMARK_LETTERS,
+    REMARK_PASSED, /* a: no message before this sequence is left to deliver, even with other filters */
+    /* a: a reset has moved the consumer to this sequence, beyond the stream's end. b: not 0 while the sweep
+     * after the reset is still to run. */
+    REMARK_RESET,
     REMARK_REFILTERED, /* a: pending messages up to this sequence may not match the filters */
-    REMARK_WAITED,     /* by pending message, with which it ends; a: the consumer sequence of its first
-                          delivery, if that is not the one that it borrowed while it waited */
-    REMARK_NOT_LAST,   /* by message that is the last of its subject only since a removal (lasts.c) */
-    REMARK_EPOCH,      /* see jetstream/consumer/epochs.h */
-    REMARK_RULES,      /* a: consumer_config_rules_digest of the last leader of a replicated consumer */
-    REMARK_LATE_ACK,   /* by message that was acknowledged when it awaited no ack; b: its timestamp */
+    /* key: a pending message, with which the remark ends. a: the consumer sequence of its first delivery, if
+     * that differs from the one that it borrowed while it waited. */
+    REMARK_WAITED,
+    /* key: a message that has become the last of its subject only through a removal (lasts.c). */
+    REMARK_NOT_LAST,
+    REMARK_EPOCH, /* see jetstream/consumer/epochs.h */
+    REMARK_RULES, /* a: consumer_config_rules_digest of the last leader of a replicated consumer */
+    /* key: a message that was acknowledged while no ack was expected for it. b: its timestamp. */
+    REMARK_LATE_ACK,
     REMARK_KINDS
 };
 
 struct remark {
     enum remark_kind kind;
     uint64_t key;
-    uint64_t a; /* 0 without a text: there is no such remark */
+    uint64_t a; /* A remark of a numeric kind with `a` 0 means that there is no such remark. */
     int64_t b;
     slice text;
 };
@@ -67,12 +76,12 @@ void remarks_free(struct remarks *);
 
 /* Appends one change. A remark with the key 0 removes all remarks. */
 void remark_write(struct byte_buf *, const struct remark *);
-/* Decodes one, whose text points into the reader's bytes. The caller checks `bad`. */
+/* Decodes one remark, whose text points into the reader's bytes. The caller checks the reader's `bad`. */
 struct remark remark_read(struct byte_reader *);
 /* Appends all remarks. */
 void remarks_write(const struct remarks *, struct byte_buf *);
-/* Applies the changes up to the end or a zero byte. Returns STORE_BAD_STATE or STORE_NO_MEMORY after a part.
- */
+/* Applies the encoded changes up to the end or a zero byte. On STORE_BAD_STATE or STORE_NO_MEMORY, some of
+ * them may have been applied. */
 enum store_rc remarks_read(struct remarks *, slice bytes);
 
 #endif

@@ -11,8 +11,8 @@
 
 enum { IS_PENDING = 1, IS_REDELIVERED = 2, IS_CARRIER = 4 };
 
-/* Remarks travel in the sequences of entries, seven bytes in each. 0.3.0 takes such an entry for the removal
- * of a message that cannot exist. */
+/* Remarks are encoded in the sequence fields of carrier entries, seven bytes in each. Release 0.3.0 reads
+ * such an entry as the removal of a message that cannot exist. */
 #define CARRIER_BYTES 7
 
 /* ---- writing ---- */
@@ -31,7 +31,7 @@ static void put_record(struct state_log *log, slice head, slice body, struct byt
     log->size += out->len - start;
 }
 
-/* Replaces the bytes by their sealed form. */
+/* Encrypts the bytes in place, unless `key` is NULL. */
 static void seal(const struct store_host *host, const struct crypt_key *key, struct byte_buf *bytes)
 {
     struct byte_buf sealed = {0};
@@ -194,8 +194,8 @@ static enum store_rc apply_changes(struct consumer_state *s, slice body)
     uint64_t delivered = s->delivered.stream;
     for (size_t i = 0; i < sizeof head / sizeof head[0]; i++)
         *head[i] = take_uv(&r);
-    if (s->delivered.stream <
-        delivered) /* A reset repeats the remarks that still hold, unless 0.3.0 wrote it. */
+    /* The consumer was reset. That record repeats the remarks that still hold, unless 0.3.0 wrote it. */
+    if (s->delivered.stream < delivered)
         remarks_free(&s->remarks);
     seqmap_remove_upto(&s->pending, take_uv(&r) - 1);
     seqmap_remove_upto(&s->redelivered, take_uv(&r) - 1);
@@ -248,7 +248,7 @@ static enum store_rc read_log(const struct crypt_key *key, slice log, slice copy
     return rc;
 }
 
-/* Takes the log's state if that is further than the one in `s`. */
+/* Replaces `s` by the log's state if that has made more progress. */
 static enum store_rc take_further_log(const struct crypt_key *key, slice log, slice copy,
                                       struct consumer_state *s, struct state_found *found)
 {
@@ -290,7 +290,8 @@ static enum store_rc choose(const struct crypt_key *key, slice file, slice log, 
         found->bad = CONSUMER_STATE_CORRUPT;
     }
     rc = has_log ? read_log(key, log, copy, s, found) : STORE_BAD_STATE;
-    found->exists = rc == STORE_OK || file.len == 0; /* The Go server takes no bytes for a new consumer. */
+    /* The Go server reads an empty file as a new consumer. */
+    found->exists = rc == STORE_OK || file.len == 0;
     found->has_news = rc == STORE_OK && (found->has_news || found->bad != NULL);
     if (rc != STORE_OK || found->bad != NULL)
         found->log = (struct state_log){0};

@@ -2,15 +2,15 @@
  *
  * The first record is a copy of o.dat. Each further record holds the positions and the entries that have
  * changed, as values rather than operations, so reading it needs no policy. Each checksum covers the one
- * before it. A torn record therefore ends the log, and the rest of an older log never fits.
+ * before it. A torn record therefore ends the log, and leftover records of an older log never verify.
  * docs/internals/file-formats.md has the bytes.
  *
  * The copy tells whether the log belongs to o.dat: another server rewrites o.dat and leaves the log. It also
  * is the state to fall back to when o.dat is empty or torn.
  *
  * o.next is a second log, for the changes that a sync interval confirms while the storage is replacing the
- * other two files. It starts with two *versions* of those files, the ones before and after that write, and
- * counts only while they have one of these. Any later write to them therefore outdates it.
+ * other two files. It starts with two *versions* of those files, the ones before and after that write, and is
+ * valid only while the files have one of these versions. Any later write to them therefore outdates it.
  *
  * Any thread. The writers set out->failed on allocation failure. A `key` is NULL without encryption. */
 #ifndef STORE_CONSUMER_STATE_LOG_H
@@ -27,13 +27,13 @@
 
 #define STATE_CHANGED_REMARK (UINT64_C(1) << 63)
 
-#define STATE_VERSION_NONE 0 /* of a directory that has neither o.dat nor o.log */
+#define STATE_VERSION_NONE 0 /* The version of a directory that has neither o.dat nor o.log. */
 
 /* Where the next record goes. A size of 0 means that there is no log to continue. */
 struct state_log {
     uint64_t size;
-    uint64_t checkpoint_size; /* of the first record */
-    uint64_t sum;             /* of the last record; the version of the files */
+    uint64_t checkpoint_size; /* The size of the first record. */
+    uint64_t sum;             /* The checksum of the last record, which is also the version of the files. */
 };
 
 /* Starts a log. Writes the bytes of o.dat to `file`, and the first record to `out`. */
@@ -57,18 +57,19 @@ static inline uint64_t state_progress(const struct consumer_state *s)
 
 struct state_found {
     bool exists;     /* the directory held a state, which may be that of a new consumer */
-    bool has_news;   /* the state is not that of o.dat */
+    bool has_news;   /* The loaded state differs from the one in o.dat. */
     const char *bad; /* what is wrong with o.dat, or NULL. With `exists` the state is usable anyway. */
-    char why[64];    /* for STORE_BAD_STATE */
+    char why[64];    /* The reason for STORE_BAD_STATE. */
     struct state_log log;
-    uint64_t version; /* of o.dat and o.log */
+    uint64_t version; /* The version of o.dat and o.log together. */
 };
 
 /* Reads the state in a consumer's directory into an empty one, and changes no file. Returns STORE_BAD_STATE
  * if o.dat has an unknown version. */
 enum store_rc state_log_load(struct disk *, const char *dir, const struct crypt_key *key,
                              struct consumer_state *, struct state_found *);
-/* Does the same for files that may be a copy of a running store, and so of different checkpoints. */
+/* Works like state_log_load for files that may have been copied from a running store, and so may belong to
+ * different checkpoints. */
 enum store_rc state_log_load_copy(struct disk *, const char *dir, const struct crypt_key *key,
                                   struct consumer_state *, struct state_found *);
 

@@ -1,5 +1,6 @@
-/* Deletes a store. That is one removal in the journal. A store that is a symbolic link, or that is deleted in
- * pieces, is first hidden so that it never comes back, and then deleted with fsyncs of its own. */
+/* Deletes a store, normally by one removal in the journal. A store that is a symbolic link, or that is
+ * deleted in steps, is first renamed to a hidden name so that it never comes back, and then deleted with
+ * fsyncs of its own. */
 #include "store/file/fs_private.h"
 
 #include "store/dispose.h"
@@ -7,8 +8,8 @@
 #include <errno.h>
 #include <stdio.h>
 
-/* The folder gets a name with a dot, which every start removes: so the next stream of the name finds nothing
- * of this one. false when that is not possible; then it stays where it is. */
+/* Renames the store's directory to a name with a leading dot, which every start removes. A new stream of the
+ * same name then finds nothing of this one. Returns false if the directory could not be renamed. */
 static bool hide_folder(struct file_store *fs)
 {
     char hidden[DISK_PATH_MAX], above[DISK_PATH_MAX];
@@ -31,17 +32,19 @@ static bool hide_folder(struct file_store *fs)
     free(fs->msgs);
     fs->dir = dir;
     fs->msgs = msgs;
-    (void)disk_sync_dir(fs->host.disk, above); /* when the old name comes back it has no meta.inf */
+    /* If a crash brings the old name back, the directory has no meta.inf. */
+    (void)disk_sync_dir(fs->host.disk, above);
     return true;
 }
 
-/* Without its meta.inf a stream does not come back, whatever else a crash leaves of it. */
+/* Closes the store, hides its directory and durably removes its meta.inf. Without that file a stream does not
+ * come back, whatever else a crash leaves of it. */
 static enum store_rc end_for_good(struct file_store *fs)
 {
     char path[DISK_PATH_MAX];
     fs_abandon_meta(fs);
     fs_wait_idle(fs);
-    (void)fs_settle(fs); /* what cannot be settled goes with the folder */
+    (void)fs_settle(fs); /* A failure is harmless, because the directory is deleted. */
     (void)storage_settle_edits(fs->host.port, fs->dir);
     fs_report(fs, -(int64_t)fs->msg_count, -(int64_t)fs->byte_count, 0, SLICE_EMPTY);
     fs->closed = true;
@@ -51,7 +54,7 @@ static enum store_rc end_for_good(struct file_store *fs)
     return files_rc(rc == 0 || rc == -ENOENT ? disk_sync_dir(fs->host.disk, fs->dir) : rc);
 }
 
-/* The last block's file and description; what can not be unlinked here the end finds again. */
+/* Frees the last block and unlinks its file. If the unlink fails, remove_files tries again. */
 static void drop_last_block(struct file_store *fs)
 {
     char path[DISK_PATH_MAX];
@@ -76,11 +79,12 @@ static enum store_rc remove_files(struct file_store *fs)
 }
 
 struct removal_job {
-    struct storage_job job; /* first */
+    struct storage_job job; /* It must be the first member. */
     struct file_store *fs;
 };
 
-/* The store's other jobs, which are a part of it, have ended before this one. */
+/* Frees the job and the store's struct. The store's other jobs are embedded in that struct, and have ended
+ * before this one. */
 static void free_removal(struct storage_job *job)
 {
     fs_free_shell(((struct removal_job *)job)->fs);
@@ -102,7 +106,7 @@ static struct removal_job *prepare_removal(struct file_store *fs)
     return NULL;
 }
 
-/* Closes the files, and leaves the jobs that are out to the storage. */
+/* Closes the files, and detaches the jobs in flight, which the storage then finishes. */
 static void close_for_removal(struct file_store *fs)
 {
     fs_report(fs, -(int64_t)fs->msg_count, -(int64_t)fs->byte_count, 0, SLICE_EMPTY);

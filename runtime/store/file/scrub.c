@@ -1,14 +1,14 @@
 /* The background check of block files, one block at a time (store/repair.h).
  *
- * A job of the pool reads the file past the cache and verifies every record. It has its own copy of all that
- * it needs. Its result is only a suspicion, because the block may have been rewritten meanwhile: the owner
- * then reads the block itself, which repairs single bits and reports the rest (load.c). */
+ * A job of the pool reads the file, bypassing the block cache, and verifies every record. It has its own copy
+ * of all that it needs. Its result is only a suspicion, because the block may have been rewritten meanwhile:
+ * the owner then reads the block itself, which repairs single bits and reports the rest (load.c). */
 #include "store/file/fs_private.h"
 
 #include "base/env.h"
 
 struct scrub {
-    struct file_store *fs; /* NULL: the store is gone */
+    struct file_store *fs; /* NULL if the store has been freed meanwhile. */
     uint32_t number;
     uint64_t through; /* the file had all messages up to this sequence when the job began */
     char path[DISK_PATH_MAX];
@@ -35,7 +35,7 @@ static void check_file(void *ctx)
     buf_free(&plain);
 }
 
-/* The first block with a number above `number` that has bytes on the disk. */
+/* Returns the first block with a number above `number` that has bytes on the disk, or NULL. */
 static struct block *block_after(const struct file_store *fs, uint32_t number)
 {
     size_t lo = 0, hi = fs->block_count;
@@ -75,7 +75,7 @@ static void confirm(const struct scrub *s)
     struct image *m;
     struct block *b = fs->failed == STORE_OK && fs_settle(fs) == STORE_OK ? block_of_scrub(s) : NULL;
     if (b == NULL)
-        return; /* the next pass checks it again */
+        return; /* The next pass checks the block again. */
     if (b->image != NULL)
         image_free(fs->host.cache, b->image);
     places_forget(b);
@@ -135,7 +135,7 @@ bool store_scrub_next(struct store *store)
     s->through = fs->durable_seq;
     s->key = b->key;
     s->hash = b->hash;
-    s->rc = STORE_NO_MEMORY; /* if the job never runs */
+    s->rc = STORE_NO_MEMORY; /* This result stays if the job never runs. */
     block_path(b, ".blk", s->path);
     s->file = (struct block_file){.disk = fs->host.disk,
                                   .path = s->path,

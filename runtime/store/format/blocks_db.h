@@ -1,6 +1,6 @@
 /* blocks_db.h: the bytes of blocks.db, a store's record of its block files and of its lost messages.
  *
- * The file is a row of checksummed frames. The first one states everything, and each later one what has
+ * The file is a sequence of checksummed frames. The first one states everything, and each later one what has
  * changed. docs/internals/file-formats.md has the layout. No I/O; any thread. Decoding allocates in
  * proportion to its input. */
 #ifndef STORE_FORMAT_BLOCKS_DB_H
@@ -14,12 +14,14 @@
 /* The file N.blk exists, and has at least `size` bytes. */
 struct listed_block {
     uint32_t number;
-    bool sealed; /* it has no message after `last`; otherwise it was still taking appends */
+    bool sealed; /* The block has no message after `last`. Otherwise it was still taking appends. */
     uint64_t size;
-    uint64_t first, last; /* of its durable messages when it was listed; `last` is lower if it had none */
+    /* The range of the block's durable messages when it was listed. `last` is below `first` if it had
+     * none. */
+    uint64_t first, last;
 };
 
-/* By rising number. `items` comes from malloc. */
+/* The listed blocks, by rising number. `items` comes from malloc. */
 struct block_list {
     struct listed_block *items;
     size_t count;
@@ -28,7 +30,8 @@ struct block_list {
 
 struct listed_losses {
     struct store_damage state;
-    struct store_range files; /* spans the messages of missing and truncated files; `first` 0: none */
+    /* The range that spans the messages of missing and truncated files. `first` is 0 if there are none. */
+    struct store_range files;
     struct store_range *ranges;
     size_t count;
 };

@@ -13,8 +13,8 @@
 
 enum {
     PROMISE_SLOT = 512,
-    PROMISE_SLOTS = 4,     /* in a file */
-    PROMISE_SLOT_USED = 64 /* bytes under the checksum, which follows them */
+    PROMISE_SLOTS = 4,     /* The number of slots in a file. */
+    PROMISE_SLOT_USED = 64 /* The bytes of a slot that its checksum covers. The checksum follows them. */
 };
 
 /* Returns the generation of the slot at the front of `bytes`, or 0 if the slot is not intact. */

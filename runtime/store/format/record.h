@@ -5,7 +5,9 @@
  * headers; body; HighwayHash-64 over sequence, time, subject, headers and body, that is over everything but
  * the three lengths.
  *
- * Pure functions over the caller's bytes. */
+ * Pure functions over the caller's bytes.
+ *
+ * Tests: test_store_format */
 #ifndef STORE_FORMAT_RECORD_H
 #define STORE_FORMAT_RECORD_H
 

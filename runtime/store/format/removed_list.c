@@ -48,7 +48,8 @@ bool removed_list_next(struct removed_cursor *c)
     if (reader_left(&c->in) == 0)
         return false;
     uint64_t gap = take_uv(&c->in), more = take_uv(&c->in);
-    c->in.bad |= (gap | more | c->range.last) >> 62 != 0; /* The sums cannot overflow. */
+    /* This bound keeps the sums below from overflowing. */
+    c->in.bad |= (gap | more | c->range.last) >> 62 != 0;
     c->range.first = c->range.last + 1 + gap;
     c->range.last = c->range.first + more;
     return !c->in.bad;

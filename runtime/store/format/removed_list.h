@@ -11,9 +11,9 @@
 
 /* Rising ranges of sequences. Zeroed memory is an empty list. */
 struct removed_list {
-    struct byte_buf ranges; /* encoded; `failed` tells of an allocation failure */
-    uint64_t last;          /* the highest sequence in them; 0: none */
-    uint64_t block;         /* No block with a higher number has a record of them. */
+    struct byte_buf ranges; /* The encoded ranges. Its `failed` reports an allocation failure. */
+    uint64_t last;          /* The highest sequence in the list, or 0 if it is empty. */
+    uint64_t block;         /* No block with a higher number has a record of a listed sequence. */
 };
 
 struct removed_cursor {

@@ -20,10 +20,11 @@
 #include "store/format/record.h"
 
 enum {
-    SUMMARY_SPAN_MAX = 1 << 22, /* sequences from the first message to the last record */
+    SUMMARY_SPAN_MAX = 1 << 22, /* The most sequences from the first message to the last record. */
     SUMMARY_SIZE_MAX = 64 << 20,
-    SUMMARY_PAGE = 2048,         /* the usual size of a page */
-    SUMMARY_ENTRY_RECORDS = 512, /* An entry with fewer is the last of its subject. */
+    SUMMARY_PAGE = 2048, /* the usual size of a page */
+    /* The most records in one entry. An entry with fewer is the last of its subject. */
+    SUMMARY_ENTRY_RECORDS = 512,
     SUMMARY_SALT_SIZE = CRYPT_NONCE_MAX,
     SUMMARY_MARK_AT = 8 + SUMMARY_SALT_SIZE,
     SUMMARY_PREFIX_SIZE = SUMMARY_MARK_AT + STORE_SUM_SIZE,
@@ -31,8 +32,9 @@ enum {
 
 /* The pairs of each list are in the order of the records. */
 enum summary_list {
-    SUMMARY_WINDOWS,    /* the sequence and the offset of a message at which reading can begin */
-    SUMMARY_PIECES,     /* of a compressed file: an offset in the file, and that in the plain content */
+    SUMMARY_WINDOWS, /* the sequence and the offset of a message at which reading can begin */
+    /* For a compressed file: a piece's offset in the file, and its offset in the plain content. */
+    SUMMARY_PIECES,
     SUMMARY_GAPS,       /* the first and the last of a range without messages, after the first message */
     SUMMARY_TOMBSTONES, /* the first and the last of a range that tombstones remove */
     SUMMARY_EXPIRIES,   /* the sequence of a message with a TTL, and the time at which it expires */
@@ -43,16 +45,16 @@ enum summary_list {
 struct summary_origin {
     uint64_t size;
     int64_t mtime_ns;
-    uint64_t ends; /* a hash of its first and last bytes */
+    uint64_t ends; /* A hash of the file's first and last bytes. */
 };
 
 struct summary_totals {
     uint64_t raw; /* bytes of all records */
     uint64_t msgs, bytes;
-    uint64_t first; /* of the messages */
-    uint64_t last;  /* of the messages and skips */
+    uint64_t first; /* The sequence of the first message. */
+    uint64_t last;  /* The last sequence of a message or skip. */
     int64_t first_ts, last_ts;
-    uint64_t backsteps; /* messages with an earlier timestamp than their predecessor */
+    uint64_t backsteps; /* The number of messages with an earlier timestamp than their predecessor. */
     uint64_t ttls, schedules;
     uint64_t top;      /* the highest sequence that any record names */
     uint64_t floor;    /* the highest floor */
@@ -65,7 +67,7 @@ struct summary_totals {
 struct summary_keys {
     struct hash_key hash;
     bool encrypted;
-    struct crypt_key crypt; /* The salt replaces its nonce. */
+    struct crypt_key crypt; /* The summary's salt replaces this key's nonce. */
 };
 
 /* ---- writing ---- */
@@ -76,7 +78,7 @@ struct summary_builder;
 struct summary_notes {
     bool is_floor, has_ttl, has_schedule;
     int64_t expires; /* 0: never */
-    /* Either of these spares the builder the search for a message's subject. */
+    /* Either of the next two fields spares the builder the search for a message's subject. */
     bool is_new;       /* no earlier record of the block has the subject */
     uint64_t previous; /* 0, or the sequence of an earlier message with the subject */
 };
@@ -94,7 +96,7 @@ bool summary_add(struct summary_builder *, const struct record *, struct summary
 /* Adds a pair to SUMMARY_WINDOWS or SUMMARY_PIECES. summary_encode reports an allocation failure. */
 void summary_add_pair(struct summary_builder *, enum summary_list, uint64_t a, uint64_t b);
 /* Writes the summary, without the mark, into an empty buffer. The salt must be random. Returns STORE_INVALID
- * if there is no message. The builder can then only be freed. */
+ * if there is no message. Afterwards the builder can only be freed. */
 enum store_rc summary_encode(struct summary_builder *, const struct summary_origin *,
                              const struct summary_keys *, const uint8_t salt[SUMMARY_SALT_SIZE],
                              size_t page_size, struct byte_buf *out);
@@ -111,7 +113,8 @@ struct summary_source summary_source_of(slice *bytes);
 
 struct summary_section {
     uint32_t at;
-    uint32_t key_at; /* of a page: where the head has the start of its first subject, after a length byte */
+    /* For a page: the offset in the head of a length byte and the start of the page's first subject. */
+    uint32_t key_at;
 };
 
 /* A decoded head. */
@@ -157,7 +160,7 @@ struct summary_cursor {
     /* The present entry. Its sequences lie within those of the totals. */
     struct byte_buf subject;
     uint64_t count, first, last;
-    /* Its present record. */
+    /* The present record of that entry. */
     uint64_t seq, size;
     /* Why the walk has ended early, or STORE_OK. */
     enum store_rc rc;

@@ -39,7 +39,8 @@ struct summary_source summary_source_of(slice *bytes)
     return (struct summary_source){read_memory, bytes};
 }
 
-/* Replaces the content of `out` by that of `count` adjacent sections, without their checksums. */
+/* Reads and verifies `count` adjacent sections. Their contents, without the checksums, replace those of
+ * `out`. */
 static enum store_rc read_sections(const struct summary_keys *keys, struct summary_source source,
                                    const struct summary_section *s, size_t count, struct byte_buf *out)
 {
@@ -94,7 +95,7 @@ static bool decode_head(struct summary *s, struct byte_reader *r, uint64_t at, u
     return !r->bad && at == size && totals_are_sane(&s->totals);
 }
 
-/* Takes over `head` if it sets *out. */
+/* Decodes the head. On success it sets *out, which takes ownership of the bytes of `head`. */
 static enum store_rc adopt_head(struct byte_buf *head, uint64_t end, uint64_t size, struct summary **out)
 {
     struct byte_reader r = byte_reader_of(buf_view(head));

@@ -7,28 +7,28 @@
 #include "base/hash.h"
 
 struct message {
-    uint32_t seq; /* above totals.first */
+    uint32_t seq; /* The sequence minus totals.first. */
     uint32_t size;
-    uint32_t next; /* of the same subject; 0: none */
+    uint32_t next; /* The index of the next message with the same subject, or 0. */
     uint32_t subject;
 };
 
 struct subject {
     uint32_t hash;
-    uint32_t at, len; /* in `names` */
+    uint32_t at, len; /* The position of the subject's text in `names`. */
     uint32_t first, last;
 };
 
 struct list {
     struct byte_buf bytes;
-    uint64_t a, distance; /* of the previous pair */
+    uint64_t a, distance; /* The previous pair's first number, and the distance to its second. */
 };
 
 struct summary_builder {
     struct summary_totals totals;
     struct byte_buf messages, subjects, names;
     uint32_t subject_count;
-    uint32_t *slots; /* open addressing; a subject's number plus 1 */
+    uint32_t *slots; /* A hash table with open addressing. Each used slot has a subject's number plus 1. */
     uint32_t slot_count;
     uint32_t hashed; /* so many subjects are in `slots` */
     uint64_t seed;
@@ -154,7 +154,8 @@ static bool link_message(struct summary_builder *b, const struct record *r, stru
 {
     struct message *all = messages_of(b);
     uint32_t index = (uint32_t)b->totals.msgs++;
-    uint64_t back = r->seq - notes.previous; /* also in `all`, unless sequences were skipped since */
+    /* The previous message is this far back in `all` too, unless sequences were skipped since. */
+    uint64_t back = r->seq - notes.previous;
     *number = b->subject_count;
     if (back <= index && all[index - back].seq == all[index].seq - back)
         *number = all[index - back].subject;
@@ -242,7 +243,7 @@ bool summary_add(struct summary_builder *b, const struct record *r, struct summa
 struct sort_item {
     const uint8_t *name;
     uint32_t len;
-    uint32_t first; /* message */
+    uint32_t first; /* The index of the subject's first message. */
 };
 
 static slice item_name(const struct sort_item *item)
@@ -321,9 +322,9 @@ static void sort_names(struct sort_item *items, struct sort_item *spare, size_t 
 
 struct encoder {
     struct byte_buf body;      /* the sections after the head, with room for their checksums */
-    struct byte_buf directory; /* their part of the head */
-    struct byte_buf sizes;     /* a u32 for each of them */
-    size_t start;              /* of the present section */
+    struct byte_buf directory; /* The part of the head that describes those sections. */
+    struct byte_buf sizes;     /* The size of each section, as a u32. */
+    size_t start;              /* The offset of the current section in `body`. */
     size_t pages;
     slice key, previous; /* the first and the latest subject of the present page */
 };

@@ -15,7 +15,8 @@
 
 struct mem_msg {
     int64_t ts;
-    uint64_t older; /* sequences of the neighbours on the same subject; 0: none */
+    /* `older` and `newer` are the sequences of the previous and next message on the same subject, or 0. */
+    uint64_t older;
     uint64_t newer;
     uint32_t hdr_len;
     uint32_t data_len;

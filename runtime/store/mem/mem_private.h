@@ -5,7 +5,9 @@
  *   mem_limits.c   what must go: limits, age     mem_query.c   counts, subjects
  *
  * Every message knows its neighbours on the same subject, so the ends in the subject index are always exact
- * and a subject's messages can be walked without looking at others. */
+ * and a subject's messages can be walked without looking at others.
+ *
+ * Tests: tests/unit/store/ */
 #ifndef STORE_MEM_PRIVATE_H
 #define STORE_MEM_PRIVATE_H
 

@@ -17,7 +17,8 @@ static bool names_tls(const char *urls)
     return urls != NULL && strncmp(urls, "tls://", strlen("tls://")) == 0;
 }
 
-/* A server does not show its sync_interval to the users of JetStream, so only its default is known. */
+/* Connects to a server and returns its description for the report. A server does not show its sync_interval
+ * to JetStream users, so only the default is reported. */
 static struct bench_server describe(const char *urls, const char *other_urls)
 {
     /* If only the other server is named with tls://, the TLS options are meant for that one. */
@@ -59,7 +60,8 @@ static int by_rate(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-/* The servers take turns, and a different one begins each round. The round with the median rate counts. */
+/* Runs a load for several rounds, and returns each server's round with the median rate. The servers take
+ * turns, and a different one begins each round. */
 static struct bench_row measure(enum load load, const struct bench_server *servers, size_t count,
                                 size_t rounds, int64_t duration)
 {

@@ -4,7 +4,9 @@
  *   traffic.c sends, counts and times     wire.c      a non-blocking connection          latency.c a
  * histogram
  *
- * One thread drives all connections. A failure ends the process, after loads.c has deleted its stream. */
+ * One thread drives all connections. A failure ends the process, after loads.c has deleted its stream.
+ *
+ * Tests: commands_bench */
 #ifndef SERVER_CLI_BENCH_PRIVATE_H
 #define SERVER_CLI_BENCH_PRIVATE_H
 
@@ -30,13 +32,14 @@ int64_t latency_quantile(const struct latency *, double q);
 
 enum { WIRE_LINE_MAX = 256 };
 
-/* It must not be moved while it is open. */
+/* A non-blocking connection. The struct must not be moved while it is open. */
 struct wire {
     struct cli_socket socket;
-    struct codec_out in, out;    /* on the heap */
-    size_t written;              /* bytes of `out` */
-    uint64_t messages, pongs;    /* received so far */
-    uint8_t line[WIRE_LINE_MAX]; /* of the last message; one with the same line needs no parsing */
+    struct codec_out in, out; /* on the heap */
+    size_t written;           /* The number of bytes of `out` that have been written. */
+    uint64_t messages, pongs; /* received so far */
+    /* The MSG line of the last message. A message with the same line needs no parsing. */
+    uint8_t line[WIRE_LINE_MAX];
     size_t line_len;
     struct codec_server_msg last;
     /* May be NULL. The message is valid during the call, and is already counted. */
@@ -49,19 +52,19 @@ void wire_subscribe(struct wire *, slice subject, slice queue);
 /* Appends a PUB or HPUB to a buffer. `message` has the header block and the payload. */
 void wire_frame(struct codec_out *, slice subject, slice reply, size_t header_size, slice message);
 void wire_ping(struct wire *);
-/* Both do as much as is possible without blocking. */
+/* These functions read or write as much as is possible without blocking. */
 void wire_read(struct wire *);
 void wire_write(struct wire *);
 
 /* ---- traffic.c ---- */
 
-/* What confirms a message. */
+/* The kind of traffic determines the event that confirms a message. */
 enum traffic_kind {
-    TRAFFIC_PUBLISH, /* the PONG after it */
-    TRAFFIC_FAN_OUT, /* its arrival at every receiver */
-    TRAFFIC_REQUEST, /* a reply; the receivers send them */
+    TRAFFIC_PUBLISH, /* The PONG that follows the message. */
+    TRAFFIC_FAN_OUT, /* The message's arrival at every receiver. */
+    TRAFFIC_REQUEST, /* A reply, which the receivers send. */
     TRAFFIC_STORE,   /* a stream's ack */
-    TRAFFIC_PULL,    /* its delivery, and with `acks` the reply to the last ack of its batch */
+    TRAFFIC_PULL,    /* The message's delivery, and with `acks` the reply to the last ack of its batch. */
 };
 
 enum traffic_acks { ACKS_NONE, ACKS_ALL, ACKS_EXPLICIT };
@@ -75,18 +78,19 @@ struct traffic {
     slice subject, headers, payload;
     uint64_t keys; /* above 0: each subject ends with a further token, a number below this */
     bool random_keys;
-    size_t numbers[TRAFFIC_NUMBERS_MAX], number_count; /* places in `headers` for the message's number */
+    /* The offsets in `headers` at which each message's number is written. */
+    size_t numbers[TRAFFIC_NUMBERS_MAX], number_count;
     uint64_t window; /* unconfirmed messages of one sender; 0: as many as keep the server busy */
-    uint64_t batch;  /* of a pull */
+    uint64_t batch;  /* The number of messages in one pull request. */
     enum traffic_acks acks;
-    uint64_t count;   /* It ends after this many messages ... */
-    int64_t duration; /* ... or, if this is above 0, when the time is over. */
-    double rate;      /* of all senders together; 0: no limit */
+    uint64_t count;   /* The run ends after this many messages. */
+    int64_t duration; /* If this is above 0, the run ends after this many ns at the latest. */
+    double rate;      /* Messages per second of all senders together, or 0 for no limit. */
 };
 
 struct measurement {
     uint64_t messages, bytes;
-    int64_t elapsed, processor; /* ns; the second is this program's */
+    int64_t elapsed, processor; /* The wall time and this program's CPU time, in ns. */
     int64_t p50, p90, p99, p999, most;
 };
 
@@ -112,8 +116,8 @@ extern const char *const load_titles[];
 bool load_needs_jetstream(enum load);
 /* Reads the file of --payload. Call it once, outside any scope. */
 void load_read_payload(void);
-/* Runs a load on the server of connection.h, as the command line describes it. `duration` applies if that
- * names no end. */
+/* Runs a load on the server of connection.h, as the command line describes it. `duration` applies if the
+ * command line gives neither a duration nor a number of messages. */
 struct measurement load_run(enum load, int64_t duration);
 
 /* ---- report.c ---- */
@@ -134,7 +138,7 @@ struct bench_row {
 };
 
 double measurement_rate(const struct measurement *);
-/* Returns the bytes of a payload. */
+/* Returns the size of a payload in bytes. */
 int64_t load_payload_size(void);
 void report_print(const struct bench_server *, size_t server_count, const struct bench_row *,
                   size_t row_count);

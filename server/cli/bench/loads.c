@@ -12,7 +12,8 @@
 
 enum {
     SIZE = 128,
-    MESSAGES = 100000, /* between two commands, which must agree */
+    /* The default count when publisher and subscriber are separate commands, which must agree. */
+    MESSAGES = 100000,
     BATCH = 500,
     KEYS = 100000,
     KEYS_TO_GET = 10000,
@@ -56,7 +57,8 @@ static void delete_stream(void)
     cli_add_to_failure(NULL);
 }
 
-/* The random description keeps the server from taking an existing stream for this one. */
+/* Creates the benchmark's stream. Its random description keeps the server from treating the request as a
+ * repeated creation of an existing stream. */
 static void create_stream(slice config, uint64_t bytes)
 {
     stream = cli_str(json_get_text(config, "name"));
@@ -190,7 +192,8 @@ static slice payload_of(slice headers)
     return flag_given("payload") ? file : cli_random_text((size_t)size);
 }
 
-/* Frames have one length, so the only templates are those that a number of fixed width can stand for. */
+/* Builds the header block. All frames have the same length, so only the templates that a number of fixed
+ * width can replace are allowed. */
 static void set_headers(struct traffic *t)
 {
     struct codec_out out = cli_buffer();

@@ -4,7 +4,7 @@
 #include "server/cli/json.h"
 #include "server/cli/output.h"
 
-#define BUSY 0.9 /* of one processor */
+#define BUSY 0.9 /* The share of one processor above which this command counts as the bottleneck. */
 
 static double per_second(const struct measurement *m, uint64_t amount)
 {

@@ -16,15 +16,15 @@ enum { BURSTS = 1024, BURST_BYTES = 128 << 10, WINDOW_BYTES = 2 << 20, KEY_DIGIT
 #define TICK (NS_PER_SECOND / 10)
 
 struct client {
-    struct wire wire;   /* first, so that a callback finds its client */
+    struct wire wire;   /* Must be the first member, so that a callback can cast the wire to its client. */
     slice inbox, block; /* The block has the frames of a whole burst. */
     uint64_t quota, sent, confirmed;
-    uint64_t pulled, acked; /* of a pull */
+    uint64_t pulled, acked; /* The numbers of messages received and acknowledged in a pull load. */
     struct pace pace;
     struct burst {
-        uint64_t end; /* the value of `sent` after it */
+        uint64_t end; /* The value of `sent` after this burst. */
         int64_t time;
-    } bursts[BURSTS]; /* a ring of those that are not confirmed yet */
+    } bursts[BURSTS]; /* A ring buffer of the bursts that are not confirmed yet. */
     uint64_t first_burst, next_burst;
 };
 
@@ -63,7 +63,7 @@ static void check_status(struct wire *w, const struct codec_server_msg *m)
 static void check_ack(struct wire *w, const struct codec_server_msg *m)
 {
     if (slice_starts(m->payload, SLICE_LIT("{\"stream\":")) && isdigit(m->payload.ptr[m->payload.len - 2]))
-        return; /* It ends with the sequence. */
+        return; /* A plain ack ends with the sequence, and needs no parsing. */
     struct arena *outer = cli_scope_begin();
     if (json_get_bool(m->payload, "duplicate"))
         cli_fail(CLI_FAILED,
@@ -96,7 +96,8 @@ static void take_pulled(struct wire *w, const struct codec_server_msg *m)
         wire_frame(&w->out, m->reply, last ? c->inbox : SLICE_EMPTY, 0, SLICE_EMPTY);
 }
 
-/* Returns the messages that every receiver has, or that all responders have together. */
+/* Returns the number of messages that every receiver has received, or for requests the sum over all
+ * responders. */
 static uint64_t received(void)
 {
     uint64_t least = UINT64_MAX, sum = 0;
@@ -107,7 +108,8 @@ static uint64_t received(void)
     return run.t->kind == TRAFFIC_FAN_OUT ? least : sum;
 }
 
-/* Replies are taken to arrive in the order of their requests. */
+/* Counts the client's newly confirmed messages, and records their latencies. Replies are assumed to arrive in
+ * the order of their requests. */
 static void confirm(struct client *c)
 {
     enum traffic_kind kind = run.t->kind;
@@ -316,7 +318,8 @@ struct measurement traffic_run(const struct traffic *t)
     run.count = t->senders + t->receivers;
     run.clients = cli_alloc(run.count * sizeof *run.clients);
     run.fds = cli_alloc(run.count * sizeof *run.fds);
-    connection_close(); /* It would leave the server's PINGs unanswered. */
+    /* The command's main connection would leave the server's PINGs without a reply during the run. */
+    connection_close();
     open_clients();
     if (t->rate > 0) /* The default lets a timer be 50 microseconds late. */
         prctl(PR_SET_TIMERSLACK, 1UL);
@@ -338,7 +341,7 @@ struct measurement traffic_run(const struct traffic *t)
     m.most = run.latency.most;
     output_progress_end();
     for (size_t i = 0; i < run.count; i++) {
-        wire_write(&run.clients[i].wire); /* the last replies */
+        wire_write(&run.clients[i].wire); /* Send the last replies. */
         wire_close(&run.clients[i].wire);
     }
     return m;

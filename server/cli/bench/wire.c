@@ -76,7 +76,7 @@ void wire_write(struct wire *w)
     w->out.len = w->written = 0;
 }
 
-/* Takes the messages that have the line of the last one. */
+/* Consumes the leading messages whose MSG line equals the last one's, without parsing them. */
 static void take_alike(struct wire *w, slice *in)
 {
     const size_t line_len = w->line_len, size = line_len + w->last.size + 2;

@@ -92,7 +92,8 @@ static void print_step(const struct item *item, bool done)
     output_flush();
 }
 
-/* The plan has checked the consumer's replicas. So if they are too many, its stream is still scaling up. */
+/* Creates or updates the consumer, and retries while the server refuses its number of replicas. The plan has
+ * checked that number, so the error means that the stream is still scaling up. */
 static slice put_consumer(const struct item *item, const char *action)
 {
     const slice key = SLICE_LIT("midge.expire_after");
@@ -111,7 +112,8 @@ static slice put_consumer(const struct item *item, const char *action)
     }
 }
 
-/* A stream cannot be created sealed. */
+/* Creates or updates the item on the server. A sealed stream is created unsealed and then updated, because it
+ * cannot be created sealed. */
 static void send_config(const struct item *item)
 {
     slice what = cli_format("%.*s: %.*s", CLI_S(json_get_text(json_get_key(item->places, SLICE_EMPTY), "")),
@@ -170,7 +172,8 @@ static void for_each(const struct item *steps, void (*visit)(const struct item *
     }
 }
 
-/* A file is easily applied to the wrong stream, so a seal stops a script too. */
+/* Shows the risky steps and prompts, or only warns of them. Without a terminal a seal also stops the command,
+ * because a file is easily applied to the wrong stream. */
 static void confirm_risks(const struct item *steps)
 {
     unsigned kinds = 0;
@@ -190,7 +193,8 @@ static void confirm_risks(const struct item *steps)
     for_each(steps, check_unchanged);
 }
 
-/* Ephemeral consumers and the streams of MQTT belong in no file. */
+/* Prints the items that no file declares, and returns their number. Ephemeral consumers and the streams of
+ * MQTT are left out, because they belong in no file. */
 static size_t list_undeclared(const struct item *items)
 {
     size_t listed = 0;

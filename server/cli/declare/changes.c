@@ -60,7 +60,8 @@ static void compare(struct json_list *changes, slice path, slice was, slice is, 
         json_list_add(changes, json_set(json_set(change, "from", was), "to", is));
         return;
     }
-    for (int side = 0; side < 2; side++) { /* first the members that stay or come, then those that go */
+    /* The first pass finds the changed and added members, and the second the removed ones. */
+    for (int side = 0; side < 2; side++) {
         const struct json_index others = json_index_of(side == 0 ? was : is);
         for (struct json_walk w = json_walk_of(side == 0 ? is : was); json_next(&w);) {
             slice other = json_index_get(&others, w.key);
@@ -71,7 +72,8 @@ static void compare(struct json_list *changes, slice path, slice was, slice is, 
     }
 }
 
-/* An update keeps a consumer's name and pause. One filter means the same as a list of one. */
+/* Returns the configuration in a normal form for comparison. A consumer's name and pause are dropped, because
+ * an update keeps them. A single filter becomes a list of one. */
 static slice comparable(const struct config_kind *kind, slice config)
 {
     slice filter = json_get(config, "filter_subject");
@@ -125,7 +127,8 @@ bool config_note_changes(const struct config_changes *c)
 void config_check_update(const struct config_kind *kind, const struct config_changes *c, slice title)
 {
     struct js_failure why = {0};
-    if (config_settled(kind, c->before, &why).len == 0) /* A later server may know more than this command. */
+    /* A newer server may accept a configuration that this command cannot validate. */
+    if (config_settled(kind, c->before, &why).len == 0)
         return;
     slice after = config_settled(kind, c->after, &why);
     if (after.len == 0 || !config_may_become(kind, c->before, after, &why))

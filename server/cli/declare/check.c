@@ -51,7 +51,8 @@ static bool is_possible(const struct item *item, const struct config_kind *kind,
     return after.len > 0 && (item->info.len == 0 || config_may_become(kind, item->changes.before, after, f));
 }
 
-/* A change that someone has made to a field which the file omits would otherwise never show. */
+/* Prints the fields that the file omits and that differ from their defaults on the server. A manual change to
+ * such a field would otherwise never show. */
 static void note_kept_fields(const struct item *item, const struct config_kind *kind)
 {
     const struct config_changes kept = config_compare(
@@ -67,7 +68,7 @@ static void note_kept_fields(const struct item *item, const struct config_kind *
     }
 }
 
-/* The field to blame is the first without which the fault is gone. */
+/* The error is attributed to the first declared field whose removal ends or changes it. */
 void item_check(const struct item *item, const struct config_kind *kind)
 {
     struct js_failure fault, other;

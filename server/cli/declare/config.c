@@ -35,8 +35,9 @@ static bool settle_stream(const struct config_kind *kind, slice json, struct cod
 {
     const struct stream_rules rules = {.account = JS_ACCOUNT_UNLIMITED, .find = kind->find};
     struct stream_config c;
+    /* The update check adds the settings that sealing implies. */
     bool ok = stream_config_read(json, false, &c, f) && stream_config_check(&c, &rules, f) &&
-              stream_config_check_update(&c, &c, f); /* It adds what sealing implies. */
+              stream_config_check_update(&c, &c, f);
     if (ok)
         stream_config_write(w, &c);
     stream_config_free(&c);
@@ -66,7 +67,8 @@ slice config_settled(const struct config_kind *kind, slice json, struct js_failu
     w.keep_html = true;
     if (!(kind->is_consumer ? settle_consumer : settle_stream)(kind, json, &w, f))
         return SLICE_EMPTY;
-    struct json_list unknown = json_list_new(); /* A newer server may know these. */
+    /* Unknown members are kept, because a newer server may know them. */
+    struct json_list unknown = json_list_new();
     for (struct json_walk member = json_walk_of(json); json_next(&member);) {
         if (config_field(config_table(kind), member.key) == NULL)
             json_list_put(&unknown, member.key, member.value);

@@ -8,7 +8,7 @@
 #include "jetstream/config/consumer_config.h"
 #include "server/cli/cli.h"
 
-/* What a configuration is for. A zeroed one stands for a stream. */
+/* Says whether a configuration belongs to a stream or a consumer. A zeroed struct means a stream. */
 struct config_kind {
     bool is_consumer;
     slice stream; /* the configuration of a consumer's stream; empty if it is unknown */
@@ -25,15 +25,16 @@ bool config_field_is_size(const struct codec_json_field *);
 
 /* Returns the configuration with its defaults, or an empty slice and the reason why it is not valid. */
 slice config_settled(const struct config_kind *, slice json, struct js_failure *);
-/* Returns whether a server allows this update. Both must be settled. */
+/* Returns whether a server allows this update. Both configurations must be results of config_settled. */
 bool config_may_become(const struct config_kind *, slice before, slice after, struct js_failure *);
-/* Returns it with sizes and durations as texts, and without the metadata that a server adds. */
+/* Returns the configuration with sizes and durations as texts, and without the metadata that a server
+ * adds. */
 slice config_readable(const struct codec_json_table *, slice json);
 
 /* ---- changes.c ---- */
 
 struct config_changes {
-    slice before, after; /* settled, if both are valid */
+    slice before, after; /* The configurations, with their defaults filled in if both are valid. */
     slice list;          /* a JSON array with the readable `field`, `from` and `to` of each change */
     size_t count;
 };
@@ -42,9 +43,9 @@ struct config_changes {
 struct config_changes config_compare(const struct config_kind *, slice before, slice after);
 /* Ends the command if the server would refuse the update. Only a dry run needs that. */
 void config_check_update(const struct config_kind *, const struct config_changes *, slice title);
-/* Returns an element of that list as a line, such as `max_age: "1h" -> "2h"`. */
+/* Formats an element of config_changes.list as a line, such as `max_age: "1h" -> "2h"`. */
 slice config_change_text(slice change);
-/* Returns a value of such an element, in words. */
+/* Formats the `from` or `to` value of a change, with "unlimited" and "unset" as words. */
 slice config_value_text(slice field, slice value);
 /* Shows the changes on stderr, and returns whether there are any. */
 bool config_note_changes(const struct config_changes *);

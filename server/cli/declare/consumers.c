@@ -13,8 +13,9 @@ static int64_t limit_of(const struct item *stream, const char *field)
     return json_get_int(json_get(stream->changes.after, "consumer_limits"), field);
 }
 
-/* With each update a consumer inherits the stream's consumer_limits for the fields that it lacks. Those are
- * written out, so that they count as changes. */
+/* Plans and checks the change of one consumer. With each update a consumer inherits the stream's
+ * consumer_limits for the fields that it lacks. The inherited values are set explicitly, so that they show as
+ * changes. */
 static void check_one(struct item *c, const struct item *stream)
 {
     const struct config_kind kind = {.is_consumer = true, .stream = stream->changes.after},
@@ -58,7 +59,8 @@ static void check_in_work_queue(const struct item *c, struct owned_subjects *fil
                     cli_format("in a work queue its filter must not overlap with that of %s", other->name));
 }
 
-/* Returns how many consumers the list has. */
+/* Fails if a listed consumer exceeds a changed consumer_limits value of the stream. Returns the number of
+ * consumers in the list. */
 static int64_t check_limits(const struct item *stream, const struct item *consumers)
 {
     int64_t count = 0;
@@ -74,7 +76,8 @@ static int64_t check_limits(const struct item *stream, const struct item *consum
     return count;
 }
 
-/* Gives the declared consumers their infos. Returns the others, without those of mirrors and sources. */
+/* Sets the `info` of the declared consumers that exist. Returns a list of the stream's undeclared consumers,
+ * without those of mirrors and sources. */
 static struct item *find_existing(const struct item *stream)
 {
     static struct names declared;

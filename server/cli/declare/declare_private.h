@@ -4,7 +4,9 @@
  *   check.c   checks one item      consumers.c  checks consumers  steps.c   orders a stream's requests
  *   apply.c   sends them           export.c  the server's items   write.c   the file's text
  *
- * docs/declaring.md describes the file. Results live in the current scope, and a failure ends the process. */
+ * docs/declaring.md describes the file. Results live in the current scope, and a failure ends the process.
+ *
+ * Tests: commands_declare, commands_risks */
 #ifndef SERVER_CLI_DECLARE_PRIVATE_H
 #define SERVER_CLI_DECLARE_PRIVATE_H
 
@@ -20,17 +22,17 @@ struct item {
     struct item *next;
     struct item *consumers;
     enum item_kind kind;
-    const char *name, *stream; /* as the file names it, and as the API names its stream */
+    const char *name, *stream; /* The name in the file, and the name of the item's stream in the API. */
     slice declared;            /* the fields of the file, as API JSON; empty if the file omits the item */
     slice places;              /* "FILE:LINE" for each of these fields, and for the item under the key "" */
 
     /* plan.c sets these. */
-    slice info;   /* empty if it does not exist yet */
+    slice info;   /* The server's info, or empty if the item does not exist yet. */
     slice wanted; /* the whole configuration to send */
     struct config_changes changes;
     struct risks risks;
     struct item *omitted;                  /* the consumers of a stream that the file does not have */
-    struct stream_config present, planned; /* of a stream */
+    struct stream_config present, planned; /* A stream's parsed configuration now and after the change. */
     bool ordered;
     struct item *next_step;
     bool partial; /* a step that only prepares a later one for the same item */
@@ -59,22 +61,22 @@ slice item_infos(const char *stream);
 
 /* ---- check.c ---- */
 
-/* Fails with the line of the field, or else of the item. */
+/* Fails with `why` and the file's line of the field, or else of the item. */
 __attribute__((noreturn)) void item_refuse(const struct item *, slice field, slice why);
 /* Adds the item, and fails if the name is taken. */
 void item_index(struct names *, const char *name, struct item *);
 /* Returns the whole configuration that these fields give the item. */
 slice item_wanted(const struct item *, slice declared);
-/* Sets `changes` from `info` and `wanted`. The other two functions need them. */
+/* Sets `changes` from `info` and `wanted`. Call it before item_is_changed and item_check. */
 void item_compare(struct item *, const struct config_kind *);
 bool item_is_changed(const struct item *);
 void item_check(const struct item *, const struct config_kind *);
 
 /* ---- consumers.c and steps.c ---- */
 
-/* The stream must have been checked. */
+/* Plans and checks the stream's consumers. The stream itself must have been checked. */
 void declared_check_consumers(struct item *stream);
-/* A subject_owner_test that counts the other items whose steps have no place in the order yet. */
+/* A subject_owner_test that accepts every other item whose step is not ordered yet. */
 bool item_still_holds(const void *other, const void *item);
 /* Appends the steps for a stream and its consumers to a list, and returns its new end. */
 struct item **declared_steps(struct item **end, struct item *stream);
@@ -94,9 +96,10 @@ bool source_has_plain(const struct cfg_value *, slice word);
 
 /* Appends the file's streams to a list, each with its consumers, and returns its new end. */
 struct item **declared_read(struct item **end, const char *path);
-/* Compares them with the server and checks each change. Returns the steps, which `next_step` links. */
+/* Compares the declared streams with the server and checks each change. Returns the steps, which `next_step`
+ * links. */
 struct item *declared_plan(struct item *streams);
-/* After that, returns the server's streams that the file does not have. */
+/* Returns the server's streams that the file does not have. Call it after declared_plan. */
 const struct item *declared_omitted(void);
 /* Prints a JSON object in the configuration language. */
 void declared_print(slice json);

@@ -17,7 +17,8 @@ static bool yields(const struct item *item, const struct config_kind *kind, slic
     return same;
 }
 
-/* Removes what the server sets by itself, and what describes a moment instead of a wish. */
+/* Removes the fields that are unknown, that the server sets by itself, or that describe a temporary state,
+ * such as a pause or a recovery. */
 static slice without_state(const struct item *item, const struct config_kind *kind, slice config)
 {
     for (struct json_walk w = json_walk_of(config); json_next(&w);) {
@@ -29,11 +30,13 @@ static slice without_state(const struct item *item, const struct config_kind *ki
             config = json_set_key(config, w.key, SLICE_EMPTY);
     }
     if (json_get(config, "mirror").len > 0 && json_get(config, "mirror.external").len == 0)
-        config = json_set(config, "mirror_direct", SLICE_EMPTY); /* It follows the origin. */
+        /* A mirror's mirror_direct follows its origin's setting. */
+        config = json_set(config, "mirror_direct", SLICE_EMPTY);
     return json_set(config, "metadata." TIER_RECOVER_KEY, SLICE_EMPTY);
 }
 
-/* Returns the item's block. Some defaults depend on other fields, so each omission is tried. */
+/* Returns the item's block with only the fields that differ from the defaults. Some defaults depend on other
+ * fields, so the omission of each field is tested. */
 static slice block_of(const struct item *item, const struct config_kind *kind, slice config)
 {
     struct js_failure unused;
@@ -93,7 +96,8 @@ static void append(struct codec_out *members, const char *key, slice value)
         cli_fail(CLI_FAILED, "out of memory");
 }
 
-/* Frees the members. Returns their object, or an empty slice if there are none. */
+/* Returns the JSON object of the buffered members, or an empty slice if there are none, and resets the
+ * buffer. */
 static slice take_object(struct codec_out *members)
 {
     slice object = members->len > 0 ? cli_format("{%.*s}", CLI_S(codec_out_slice(members))) : SLICE_EMPTY;

@@ -93,7 +93,7 @@ slice item_new_config(const struct item *item, slice declared)
     return item_merge(config, declared);
 }
 
-/* These have the names of the commands' options. */
+/* Alternative keys of the file, which are named after the commands' options. */
 static const struct {
     const char *key, *field;
     unsigned kinds;

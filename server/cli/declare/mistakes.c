@@ -34,7 +34,7 @@ void mistakes_of_stream(slice title, slice before, slice after)
                  BUCKET_HISTORY_MAX);
 }
 
-/* Copies and transforms bring other subjects than the stream's own. */
+/* Returns whether the stream stores only its own subjects. Sources and transforms bring in others. */
 static bool has_only_own_subjects(slice stream)
 {
     return json_item_count(json_get(stream, "subjects")) > 0 &&

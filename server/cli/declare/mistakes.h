@@ -7,13 +7,13 @@
 
 #include "server/cli/cli.h"
 
-/* `before` is empty for a creation. */
+/* Warns of the mistakes in a stream's configuration. `before` is empty for a creation. */
 void mistakes_of_stream(slice title, slice before, slice after);
 /* `stream` is the configuration of the consumer's stream, or empty if it is unknown. `is_stored` returns
  * whether a stream takes a subject. */
 void mistakes_of_consumer(slice title, slice before, slice after, slice stream,
                           bool (*is_stored)(slice subject));
-/* Asks the server whether a stream takes the subject. Returns true if it does not say. */
+/* Queries the server whether a stream stores the subject. Returns true if the query fails. */
 bool mistakes_server_stores(slice subject);
 
 #endif

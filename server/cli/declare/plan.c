@@ -5,10 +5,10 @@
 #include "server/cli/declare/mistakes.h"
 #include "server/cli/json.h"
 
-static struct names streams;                   /* those of the file and those of the server */
+static struct names streams;                   /* All streams by name, from the file and from the server. */
 static struct item *omitted;                   /* the server's streams that the file does not have */
-static struct owned_subjects planned_subjects; /* of all streams afterwards */
-static struct owned_subjects held_subjects;    /* the present ones of the streams that change */
+static struct owned_subjects planned_subjects; /* The subjects of all streams after the changes. */
+static struct owned_subjects held_subjects;    /* The present subjects of the streams that change. */
 
 static void parse(slice json, struct stream_config *into)
 {
@@ -36,7 +36,8 @@ static void check_stream(struct item *s)
     declared_check_consumers(s);
 }
 
-/* A risks_planned_filters. A consumer that gains a subject does not go back for its older jobs. */
+/* Implements risks_planned_filters. The subjects that an existing consumer gains are left out, because it
+ * does not go back for their older jobs. */
 static slice planned_filters(slice stream)
 {
     const struct item *s = names_get(&streams, stream);
@@ -72,8 +73,8 @@ static void check_subjects(const struct item *s)
             cli_format("the subject %.*s overlaps with %.*s", CLI_S(subject), CLI_S(item_title(other))));
 }
 
-/* Returns the name of the i-th source or, after those, of the mirror's origin. It is empty for another
- * account's. */
+/* Returns the name of the i-th source or, for `i` equal to their number, of the mirror's origin. The name is
+ * empty for an external origin. */
 static slice origin_of(const struct item *s, size_t i)
 {
     const struct stream_source *from =
@@ -107,7 +108,8 @@ static bool is_planned_subject(slice subject)
                                subject_owner_differs, NULL, NULL) != NULL;
 }
 
-/* A new consumer beside one that the file lacks is often that one under another name. */
+/* Warns of likely mistakes in the stream and its consumers. A new consumer beside an undeclared one often
+ * means a renaming, which leaves the old one behind. */
 static void note_mistakes(const struct item *s)
 {
     const struct item *created = NULL;
@@ -139,7 +141,8 @@ static bool awaits_holder(const struct item *s)
 static struct item *in_order(struct item *waiting)
 {
     struct item *first = NULL, **end = &first;
-    for (bool stuck = false; waiting != NULL;) { /* Streams may take each other's messages, in a cycle. */
+    /* Streams may source each other in a cycle, which is broken when a pass makes no progress. */
+    for (bool stuck = false; waiting != NULL;) {
         struct item **before = end;
         for (struct item **at = &waiting, *s; (s = *at) != NULL;) {
             if ((awaits_origin(s) && !(stuck && end == before)) || awaits_holder(s)) {

@@ -5,14 +5,15 @@
 #include "server/cli/declare/declare_private.h"
 #include "server/cli/json.h"
 
-#define PLAIN_DURATION_MIN (NS_PER_SECOND / 1000) /* A smaller number is seconds that lack their unit. */
+/* A smaller number without a unit is probably meant as seconds, and is refused. */
+#define PLAIN_DURATION_MIN (NS_PER_SECOND / 1000)
 
 __attribute__((noreturn)) static void refuse(const struct cfg_value *v, slice key, const char *wanted)
 {
     cli_fail(CLI_USAGE, "%.*s: %.*s takes %s", CLI_S(source_place(v)), CLI_S(key), wanted);
 }
 
-/* Returns unless the key is a mistake. Any key may define a variable. */
+/* Fails for an unknown key, unless the file uses it as a variable, which any key may define. */
 static void unknown_key(const struct cfg_entry *e, const struct spelling *near, const char *otherwise)
 {
     if (!e->value->used)
@@ -107,7 +108,8 @@ static slice metadata_of(const struct cfg_value *v, slice key)
 
 static slice block_of(const struct codec_json_table *, const struct cfg_value *, slice key, struct item *);
 
-/* An origin may be given by its name alone. */
+/* Converts one value or list element to JSON. A mirror's or source's origin may be given by its name
+ * alone. */
 static slice element_of(const struct codec_json_field *f, const struct cfg_value *v, slice key)
 {
     if (f->table == &stream_source_table && v->type == CFG_STRING)
@@ -117,7 +119,8 @@ static slice element_of(const struct codec_json_field *f, const struct cfg_value
     return f->type == CODEC_JSON_T_INTS ? number_of(f, v, key) : text_of(v, key);
 }
 
-/* The server's tables can only test a word, so this tries all that any field has. */
+/* Returns the end of an error message that lists the words which the field accepts. The server's tables can
+ * only test a word, so this tries the words of all fields. */
 static slice allowed_words(const struct codec_json_field *f)
 {
     slice allowed = SLICE_EMPTY;
@@ -166,7 +169,8 @@ static slice value_of(const struct codec_json_field *f, const struct cfg_value *
 static struct item **read_items(struct item **end, enum item_kind, const struct cfg_value *,
                                 const char *stream);
 
-/* Takes the keys of an item that are no fields of its configuration. */
+/* Handles the keys of an item that are not configuration fields: `consumers` and its name. Returns whether
+ * the entry was such a key. */
 static bool is_own_key(struct item *item, const struct cfg_entry *e)
 {
     if (item->kind != ITEM_CONSUMER && slice_eq_str(e->key, item_blocks[ITEM_CONSUMER])) {
@@ -180,7 +184,7 @@ static bool is_own_key(struct item *item, const struct cfg_entry *e)
     return true;
 }
 
-/* `item` is NULL for a block inside an item. */
+/* Converts a block to the API's JSON by the field table. `item` is NULL for a block nested inside an item. */
 static slice block_of(const struct codec_json_table *table, const struct cfg_value *v, slice key,
                       struct item *item)
 {

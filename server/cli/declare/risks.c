@@ -48,8 +48,8 @@ static bool has_word(slice json, const char *path, const char *word)
 
 /* ---- limits ---- */
 
-/* A stream that refuses new messages at a limit loses only what exceeds it when it is set. The margin is for
- * the messages that arrive until then. */
+/* Returns whether a lowered limit removes nothing. A stream with discard new loses only what exceeds the
+ * limit when it is set. The factor of two is a margin for the messages that arrive until then. */
 static bool is_harmless(const struct config_changes *c, int64_t used, int64_t limit)
 {
     return has_word(c->after, "discard", "new") && used <= limit / 2;
@@ -143,7 +143,7 @@ static slice patterns_of(slice source, bool stored)
     return all.count > 0 ? json_list_end(&all) : subjects_filters_of(source);
 }
 
-/* A server takes a source for a new one if any of these differ. */
+/* Returns a key of the source's identity. A server treats a source as new if any of these parts differ. */
 static slice source_key(slice source)
 {
     return cli_format("%.*s %.*s %.*s %.*s", CLI_S(origin_key(source)),
@@ -160,7 +160,8 @@ static struct json_index index_of(slice sources, slice (*key_of)(slice))
     return json_index_of(json_list_end_object(&all));
 }
 
-/* Returns an empty slice if the origin does not reply, or the user may not ask. */
+/* Sends an API request about the source's origin. Returns the reply, or an empty slice if there is none or
+ * the user lacks the permission. */
 static slice ask_origin(slice source, const char *verb)
 {
     slice api = json_get_text(source, "external.api"),
@@ -271,7 +272,8 @@ static void judge_new_source(struct risks *r, const struct config_changes *c, sl
         add(r, drops ? RISK_REMOVES : RISK_MOVES,
             "it takes up to %lld messages out of %.*s, where no consumer waits for them%s", unclaimed,
             CLI_S(name), drops ? ", and may not keep them all" : "");
-    /* A stream that removes what it has copied gives it to its consumers again. */
+    /* A stream that has removed copied messages would copy them again, and deliver them to its consumers a
+     * second time. */
     bool again = held > 0 ? holds_copies(info, source, origin) : false;
     again = again || (replaces && json_get_int(info, "state.last_seq") > held);
     if (again)
@@ -281,8 +283,9 @@ static void judge_new_source(struct risks *r, const struct config_changes *c, sl
             CLI_S(amount), CLI_S(name), held);
 }
 
-/* `state` is the source's entry in the info. The origin may remove what no source copies any more. A mirror's
- * promotion and a seal lose nothing that an origin with limits would not remove anyway. */
+/* Adds the risk of a removed source that still lags, because the origin may remove the messages that were not
+ * copied. `state` is the source's entry in the info. A mirror's promotion and a seal lose nothing that an
+ * origin with limits would not remove anyway. */
 static void judge_ended_source(struct risks *r, slice state, bool is_dropped)
 {
     long long lag = json_get_int(state, "lag");
@@ -298,7 +301,8 @@ static bool is_raised(const struct config_changes *c, const char *limit)
     return was > 0 && (is <= 0 || is > was);
 }
 
-/* A source that has waited for room goes on, and its messages then replace those of their subjects. */
+/* Adds the risk of a raised limit: a source that has waited for room continues, and its messages replace
+ * older ones of their subjects. */
 static void judge_backlog(struct risks *r, const struct config_changes *c, slice info)
 {
     int64_t lag = 0;
@@ -384,7 +388,7 @@ struct risks risks_of_consumer(const struct config_changes *c, slice info, slice
     return r;
 }
 
-/* ---- telling the user ---- */
+/* ---- warnings and prompts ---- */
 
 void risks_warn(const struct risks *r, slice title)
 {

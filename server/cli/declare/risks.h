@@ -1,4 +1,5 @@
-/* risks.h: judges what a change of a stream or consumer can destroy. `apply`, `add` and `edit` all use it.
+/* risks.h: determines what a change of a stream or consumer can destroy. `apply`, `add` and `edit` all use
+ * it.
  *
  * The console has the same rules in server/console/page/nats/risks.js. Both are tested against
  * tests/tools/risks.json, so change all three together. Results live in the current scope (cli.h). */
@@ -8,7 +9,7 @@
 #include "server/cli/declare/config.h"
 #include "server/cli/json.h"
 
-/* The gravest comes first. Each makes a command ask on a terminal. */
+/* The kinds of risk, the most serious first. Each makes a command prompt on a terminal. */
 enum risk_kind {
     RISK_REMOVES, /* Messages, or a consumer's position, can be gone afterwards. */
     RISK_MOVES,   /* Messages leave their queue for a stream that keeps them. */
@@ -21,8 +22,9 @@ enum risk_kind {
 enum { RISKS_STOP = 1U << RISK_REMOVES | 1U << RISK_MOVES };
 
 struct risks {
-    unsigned kinds;           /* a bit for each enum risk_kind */
-    const char *headline;     /* of the gravest, such as "may remove messages"; NULL if there is none */
+    unsigned kinds; /* a bit for each enum risk_kind */
+    /* The summary of the most serious risk, such as "may remove messages", or NULL. */
+    const char *headline;
     struct json_list effects; /* objects with a `kind`, and a `text` that says what will happen */
 };
 
@@ -41,8 +43,8 @@ bool risks_filter_narrows(const struct config_changes *);
 
 /* Prints a warning for each effect. `title` is a text such as "stream ORDERS". */
 void risks_warn(const struct risks *, slice title);
-/* Asks on a terminal. Without one it fails for the kinds in `stops`, and warns of the others. Returns whether
- * the user was asked. `verb` is "change" or "create". */
+/* Prompts on a terminal. Without one it fails for the kinds in `stops`, and warns of the others. Returns
+ * whether the user was prompted. `verb` is "change" or "create". */
 bool risks_confirm(const struct risks *, const char *verb, slice title, unsigned stops);
 
 #endif

@@ -19,7 +19,7 @@ struct file {
     bool is_json;
 };
 
-static struct arena *arena; /* of the tree */
+static struct arena *arena; /* Holds the parsed tree. */
 static struct file *files;
 
 static slice text_of(const char *path, const char *shown)
@@ -38,7 +38,8 @@ static slice text_of(const char *path, const char *shown)
     return text;
 }
 
-/* The language lets a repeated key replace the first, which here would drop streams without a word. */
+/* Fails if the key is repeated. The language lets a repeated key replace the first, which here would silently
+ * drop streams. */
 static void refuse_repeat(const struct cfg_map *seen, slice key, const char *path, int line)
 {
     const struct cfg_value *first = cfg_get(seen, key);
@@ -53,8 +54,8 @@ static void remember(struct cfg_map *map, slice key, struct cfg_value *v)
         cli_fail(CLI_FAILED, "out of memory");
 }
 
-/* The text must have been parsed, which bounds its nesting and includes. `seen` has a map for each level. A
- * variable at the top level may be set again. */
+/* Fails if a block has a key twice. The text must have been parsed, which bounds its nesting and includes.
+ * `seen` has a map for each level. A variable at the top level may be set again. */
 static void check_repeats(const char *path, slice text, struct cfg_map *seen, size_t depth)
 {
     struct cfg_lexer *lexer = cli_alloc(sizeof *lexer);
@@ -102,7 +103,9 @@ static struct cfg_value *tree_of_json(slice json, struct position *p, int depth)
     if (json.ptr[0] == '"') {
         v->type = CFG_STRING;
         v->string = json_get_text(json, "");
-        v->bare = true; /* It has quotes, and may have escapes that its line shows differently. */
+        /* Skip the checks of the source line: a JSON string always has quotes, and its escapes may look
+         * different there. */
+        v->bare = true;
     } else if (json.ptr[0] == 't' || json.ptr[0] == 'f') {
         v->type = CFG_BOOL;
         v->boolean = json.ptr[0] == 't';
@@ -148,7 +151,7 @@ const struct cfg_value *source_parse(const char *path)
     if (arena == NULL && (arena = arena_new(0)) == NULL)
         cli_fail(CLI_FAILED, "out of memory");
     slice text = text_of(path, shown);
-    if (text.len == 0) /* as a failed export leaves it */
+    if (text.len == 0) /* A failed export leaves an empty file. */
         cli_fail(CLI_USAGE, "%s is empty", shown);
     if (files->is_json)
         return tree_of_json(text, &(struct position){shown, text.ptr, 1}, 0);
@@ -182,7 +185,7 @@ static const struct file *file_of(const struct cfg_value *v)
     return f != NULL ? f : files;
 }
 
-/* JSON has no units, and may be one long line. */
+/* A JSON file needs no search of the line, which may be very long, because its numbers have no units. */
 bool source_has_plain(const struct cfg_value *v, slice word)
 {
     return !v->bare && v->file != NULL && (file_of(v)->is_json || source_line_has(v, word, false));

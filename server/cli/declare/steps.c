@@ -27,7 +27,8 @@ static struct item **append_partial(struct item **end, const struct item *item, 
     return step->changes.count > 0 ? append(end, step) : end;
 }
 
-/* Returns the stream's new configuration without what must wait for its consumers. */
+/* Returns the stream's new configuration without the changes that must wait until its consumers are
+ * updated. */
 static slice permissive(const struct item *s)
 {
     static const char *const limits[] = {"consumer_limits.max_ack_pending",
@@ -59,7 +60,8 @@ static slice widened(const struct item *c)
     return item_merge(c->wanted, json_set(SLICE_LIT("{}"), "filter_subjects", json_list_end(&all)));
 }
 
-/* Interest is added before any is taken away. */
+/* Appends the steps for the consumers of an interest stream. All interest is added before any is removed, so
+ * that no message loses its last consumer in between. */
 static struct item **order_by_interest(struct item **end, const struct item *s)
 {
     size_t narrowing = 0;
@@ -87,7 +89,8 @@ static bool awaits_filter(const struct item *c, struct owned_subjects *held)
            owned_subjects_find(held, subjects_filters_of(c->wanted), item_still_holds, c, NULL) != NULL;
 }
 
-/* In a work queue a subject must be given up before another consumer takes it. */
+/* Appends the steps for the consumers of a work queue, where one consumer must give up a subject before
+ * another takes it. */
 static struct item **order_in_work_queue(struct item **end, const struct item *s)
 {
     struct owned_subjects held = {.index.count = 0};

@@ -38,7 +38,8 @@ static const slice *subjects_of(const struct owned_subjects *set)
     return (const slice *)(const void *)set->subjects.ptr;
 }
 
-/* The index moves into the scope, so that nothing has to be freed. */
+/* Returns a member of the set that has the relation to the subject, or NULL. The first call builds the index
+ * and copies it into the current scope, so that nothing has to be freed. */
 static const slice *find(struct owned_subjects *set, slice subject, subject_relation relation)
 {
     size_t count = set->subjects.len / sizeof(slice), work = 0;
@@ -78,7 +79,7 @@ slice subjects_apart(slice list, slice patterns)
     return unrelated(list, patterns, codec_subject_collide);
 }
 
-/* A relation gets no context, so the search in progress is kept here. */
+/* The search in progress, which is static because a subject_relation has no context argument. */
 static struct {
     subject_owner_test counts;
     const void *ctx;

@@ -22,11 +22,12 @@ struct owned_subjects {
 
 void owned_subjects_add(struct owned_subjects *, slice list, const void *owner);
 typedef bool (*subject_owner_test)(const void *owner, const void *ctx);
-/* Returns an owner that `counts` and has a subject which overlaps one of `list`, or NULL. `subject` may be
- * NULL, and otherwise gets that one of `list`. The first search must be in the scope of the set. */
+/* Returns an owner that `counts` accepts and that has a subject which overlaps one of `list`, or NULL. If
+ * `subject` is not NULL, it gets the overlapping subject of `list`. The first search must be in the memory
+ * scope of the set. */
 const void *owned_subjects_find(struct owned_subjects *, slice list, subject_owner_test counts,
                                 const void *ctx, slice *subject);
-/* Counts every owner but `ctx`. */
+/* A subject_owner_test that accepts every owner except `ctx`. */
 bool subject_owner_differs(const void *owner, const void *ctx);
 
 #endif

@@ -9,7 +9,7 @@
 
 enum { LIST_WIDTH = 80 };
 
-/* The language's \xNN escapes are those that keep a terminal safe. */
+/* Prints a quoted string. The terminal's \xNN escapes are also valid in the configuration language. */
 static void print_text(slice text)
 {
     putchar('"');
@@ -26,7 +26,7 @@ static void print_text(slice text)
     putchar('"');
 }
 
-/* A key has no escapes. */
+/* Returns whether the text can be written as a key, which allows no escapes. */
 static bool can_be_key(slice key)
 {
     char *shown = NULL;

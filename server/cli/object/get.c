@@ -46,7 +46,8 @@ static bool is_standard_output(const char *path)
                                       st.st_dev == out.st_dev && st.st_ino == out.st_ino);
 }
 
-/* A link, device or pipe is followed only if the user has named it. One with an object's name is replaced. */
+/* Opens the output file. A symbolic link, device or pipe is written through only if the user has named it
+ * with --output. If it only happens to have the object's name, it is replaced. */
 static void open_target(const char *path)
 {
     struct stat st;
@@ -91,7 +92,7 @@ static bool take_chunk(void *ctx, const struct nats_message *m, const struct cod
     return download.received < download.size;
 }
 
-/* Some libraries leave out the padding, or use the standard alphabet. */
+/* Compares two digests. Some client libraries leave out the base64 padding, or use the standard alphabet. */
 static bool same_digest(slice ours, slice theirs)
 {
     if (theirs.len != ours.len && theirs.len != ours.len - 1)
@@ -104,7 +105,7 @@ static bool same_digest(slice ours, slice theirs)
     return true;
 }
 
-/* Follows links, and updates *bucket. */
+/* Returns the object's record after following its links, and sets *bucket to the bucket that holds it. */
 static slice resolve(const char **bucket, slice name)
 {
     for (int links = 0; links < LINKS_MAX; links++) {

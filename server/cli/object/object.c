@@ -154,7 +154,7 @@ static void run_del(void)
     question_confirm("delete the object %s > %s", operand(0), operand(1));
     slice marker = json_set(json_set(record, "deleted", SLICE_LIT("true")), "digest", SLICE_EMPTY);
     marker = json_set(json_set(marker, "size", SLICE_LIT("0")), "chunks", SLICE_LIT("0"));
-    /* A purge of chunks that do not exist tests the right, before the record is gone. */
+    /* Purge chunks that do not exist, to test the permission before the record is replaced. */
     object_purge(operand(0), json_set(record, "nuid", json_of_text(cli_random_text(22))));
     interrupt_undo_with(nothing_to_undo); /* A signal between the two requests would orphan the chunks. */
     api_publish(object_record_subject(operand(0), name), OBJECT_ROLLUP, marker);

@@ -2,7 +2,9 @@
  *
  * An object of bucket B is a series of chunks on $O.B.C.<nuid>. Its *record* is JSON with that nuid, the size
  * and the digest, on $O.B.M.<name in base64>. The record is written last, and replaces the earlier one.
- * Results live in the current scope, and a failure ends the process (cli.h). */
+ * Results live in the current scope, and a failure ends the process (cli.h).
+ *
+ * Tests: commands_objects */
 #ifndef SERVER_CLI_OBJECT_PRIVATE_H
 #define SERVER_CLI_OBJECT_PRIVATE_H
 
@@ -18,12 +20,13 @@ slice object_chunk_subject(const char *bucket, slice record);
 /* Returns the record with the time at which it was stored, or an empty slice if the object is absent or
  * deleted. */
 slice object_find(const char *bucket, slice name);
-/* The same, but it fails instead. */
+/* Like object_find, but fails if the object is absent or deleted. */
 slice object_need(const char *bucket, slice name);
 /* Removes the chunks that a record names. */
 void object_purge(const char *bucket, slice record);
 
-/* Return the digest in the record's form. There is one at a time. */
+/* These functions compute a SHA-256 digest, one at a time. object_digest_end returns it in the form that a
+ * record has. */
 void object_digest_begin(void);
 void object_digest_add(slice bytes);
 slice object_digest_end(void);

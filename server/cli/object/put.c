@@ -22,7 +22,7 @@ static struct {
     bool recorded; /* The record may be stored, so its chunks must stay. */
 } upload;
 
-/* Returns false at the timeout. */
+/* Waits for the next ack of the upload. Returns false at the timeout. */
 static bool next_reply(struct nats_message *m)
 {
     for (int64_t deadline = connection_deadline(); connection_next(m, deadline);) {
@@ -54,7 +54,8 @@ static void await_acks(int64_t until_at_most)
     }
 }
 
-/* The purge must not overtake chunks that are in flight. */
+/* Purges the chunks of a failed upload. It first waits for the outstanding acks, so that the purge does not
+ * overtake chunks in flight. */
 static void remove_chunks(void)
 {
     if (upload.recorded)
@@ -106,7 +107,8 @@ static void send_chunks(FILE *from, const char *path, size_t chunk, uint64_t tot
     upload.record = json_set(record, "digest", json_of_text(object_digest_end()));
 }
 
-/* A TTL that is shorter than the upload has removed the first chunks. No bucket's TTL is below 100 ms. */
+/* Fails if the bucket's TTL has removed the first chunks during the upload. A faster upload than 100 ms needs
+ * no check, because no TTL is shorter. */
 static void check_chunks_remain(int64_t began)
 {
     if (cli_now() - began < TTL_MIN)
@@ -170,7 +172,7 @@ void run_object_put(void)
     send_chunks(from, path, (size_t)chunk, S_ISREG(st.st_mode) ? (uint64_t)st.st_size : 0);
     fclose(from);
     check_chunks_remain(began);
-    earlier = object_find(bucket, name); /* Another client may have replaced it meanwhile. */
+    earlier = object_find(bucket, name); /* Another client may have replaced the object meanwhile. */
     send_record(name);
     cli_add_to_failure("the object was stored, but the chunks of the earlier one remain");
     object_purge(bucket, earlier);

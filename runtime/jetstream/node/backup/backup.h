@@ -1,5 +1,7 @@
 /* backup.h: sends backups of streams. store/backup.h defines their bytes, and requests/restore.c receives
- * them. */
+ * them.
+ *
+ * Tests: client_js_backup, test_restored_origins, test_uncommitted */
 #ifndef JETSTREAM_NODE_BACKUP_H
 #define JETSTREAM_NODE_BACKUP_H
 

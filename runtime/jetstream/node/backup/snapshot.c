@@ -11,10 +11,13 @@
 #include <inttypes.h>
 
 /* Without an ack the receiver has stalled. Clients wait 5 s for that error. */
-#define ACK_WAIT_NS      (4990 * NS_PER_MS)
-#define INTEREST_WAIT_NS (2 * NS_PER_SECOND) /* for somebody to subscribe */
-#define FIRST_LOOK_NS    (10 * NS_PER_MS)    /* between checks for that subscription */
-#define LOOK_NS          (100 * NS_PER_MS)   /* how often it is looked whether anybody still does */
+#define ACK_WAIT_NS (4990 * NS_PER_MS)
+/* The longest wait for the receiver to subscribe to the deliver subject. */
+#define INTEREST_WAIT_NS (2 * NS_PER_SECOND)
+/* The interval between checks for the receiver's subscription before the transfer starts. */
+#define FIRST_LOOK_NS (10 * NS_PER_MS)
+/* The interval between checks that the receiver is still subscribed and sends acks. */
+#define LOOK_NS (100 * NS_PER_MS)
 
 /* A backup that follows its stream encodes this far ahead of its receiver, in order to overtake the
  * publishers. */
@@ -23,14 +26,14 @@
 #define WHY_MAX (2 * JS_NAME_MAX + 64)
 
 struct js_snapshot {
-    struct internal_sub box; /* first: acks */
+    struct internal_sub box; /* Receives the acks. Must be the first member. */
     struct js_snapshot *next;
     struct hosted_stream *stream;
     struct js_saved_consumer *consumers;
-    struct backup_consumer *items; /* the same, for the backup */
+    struct backup_consumer *items; /* The entries of `consumers` in the form that backup_new takes. */
     size_t count;
     struct backup *backup;
-    struct byte_buf bytes; /* of the backup, from `sent` on not sent yet */
+    struct byte_buf bytes; /* The encoded backup. The bytes from `sent` on are not sent yet. */
     size_t sent;
     struct sub *acks;
     struct net_task run;
@@ -38,11 +41,12 @@ struct js_snapshot {
     bool queued, going, whole, fetching;
     bool exact; /* the receiver has subscribed to the deliver subject itself, not to a wildcard */
     size_t chunk;
-    uint64_t slots; /* chunks that may still leave */
+    uint64_t slots; /* The number of chunks that the window still allows. */
     uint64_t index;
-    uint64_t losses;                  /* rollback_mark at the start */
-    struct stream_config config;      /* at the start; a restore applies it */
-    bool dropped;                     /* the receiver has not got a chunk */
+    uint64_t losses; /* The value of rollback_mark when the backup began. */
+    /* The stream's configuration when the backup began, which a restore applies. */
+    struct stream_config config;
+    bool dropped;                     /* A chunk could not be delivered to the receiver. */
     uint64_t check_first, check_last; /* Damage to these sequences fails the backup; 0 without jsck. */
     int64_t start, heard;
     struct codec_out client, deliver;
@@ -51,7 +55,8 @@ struct js_snapshot {
 
 /* ---- the advisory, on the API loop ---- */
 
-/* `end` has the client as its name, the error as its text, and the start time. */
+/* Publishes the advisory for a finished backup. `end` carries the client's info in `name`, the error in
+ * `text`, and the start time in `number`. */
 static void advise_end(struct js_account *a, slice stream, const struct js_args *end)
 {
     char error[WHY_MAX];
@@ -86,7 +91,8 @@ static void publish(struct js_snapshot *s, slice reply, slice hdr, slice data)
     s->dropped |= js_shard_send(s->stream->shard, s->stream->account, &out) != DELIVERY_YES;
 }
 
-/* `status` of the last message, and what the advisory says; both NULL: all is sent. */
+/* Sends the final message with `status`, publishes the advisory with `error`, and frees the snapshot. Both
+ * are NULL after a complete transfer. */
 static void end(struct js_snapshot *s, const char *status, const char *error)
 {
     struct hosted_stream *h = s->stream;
@@ -223,7 +229,9 @@ static bool write_more(struct js_snapshot *s)
             return false;
         if (!s->whole)
             return true;
-        s->fetching = true; /* A failed write could still take back what the backup has. */
+        /* The end waits until the stream is durable, because a failed write could still roll back messages
+         * that the backup contains. */
+        s->fetching = true;
         stream_when_durable(s->stream->engine, fetched, s, 0);
     } else if (rc == STORE_AGAIN && why == NULL) {
         s->fetching = true;
@@ -246,7 +254,7 @@ static void send_chunk(struct js_snapshot *s)
     restart_ack_wait(s);
 }
 
-/* All chunks that may leave, and at most one step of the backup more. */
+/* Sends all chunks that the window allows, and encodes at most one more step of the backup. */
 static void run(struct net_task *task, struct net_loop *l)
 {
     struct js_snapshot *s = CONTAINER_OF(task, struct js_snapshot, run);
@@ -258,7 +266,7 @@ static void run(struct net_task *task, struct net_loop *l)
     int64_t ahead =
         !s->whole && backup_follows(s->backup) ? memory_budget_window(l->env->memory, READ_AHEAD) : 0;
     if (s->slots == 0 && (int64_t)(s->bytes.len - s->sent) >= ahead)
-        return; /* The next ack continues. */
+        return; /* The next ack resumes the transfer. */
     if (!s->whole) {
         if (write_more(s))
             queue_run(s);
@@ -312,7 +320,7 @@ static bool has_receiver(const struct js_snapshot *s)
                                 s->stream->shard->delivery->scratch);
 }
 
-/* Whoever leads that consumer has not said where it is. */
+/* Fails the backup and returns true if the leader of one of the consumers has not reported its state. */
 static bool misses_state(struct js_snapshot *s)
 {
     char why[WHY_MAX];
@@ -376,8 +384,9 @@ void js_snapshots_end(struct hosted_stream *h)
 
 /* ---- the beginning ---- */
 
-/* What is led here is known best here. Those of mirrors and sources that are created again whenever they are
- * needed stay here. */
+/* Adds the consumers that this server leads, whose local state replaces any reported one. Direct consumers
+ * are left out, because mirrors and sources create them again when needed. Returns false on allocation
+ * failure. */
 static bool add_consumers(struct js_snapshot *s, const struct hosted_stream *h)
 {
     size_t count = 0;
@@ -404,7 +413,8 @@ static bool add_consumers(struct js_snapshot *s, const struct hosted_stream *h)
     return s->items != NULL;
 }
 
-/* Without the positions, a restored work queue would copy its finished jobs again. */
+/* Writes the stream's history, including the positions of its sources, into the backup. Without the
+ * positions, a restored work queue would source its finished messages again. */
 static int64_t write_history(void *ctx, struct byte_buf *sources)
 {
     const struct hosted_stream *h = ctx;
@@ -412,7 +422,8 @@ static int64_t write_history(void *ctx, struct byte_buf *sources)
     return stream_last_time(h->engine);
 }
 
-/* The call of js_snapshot_start_sending was lost to an allocation failure. */
+/* Starts the transfer by a timer, in case an allocation failure has lost the call of
+ * js_snapshot_start_sending. */
 static void start_late(void *ctx)
 {
     struct js_snapshot *s = ctx;

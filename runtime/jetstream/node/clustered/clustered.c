@@ -29,7 +29,7 @@
 #define CATCHUPS_MAX (INT64_C(64) << 20)
 
 struct clustered_parts {
-    struct js_clustered shared; /* first */
+    struct js_clustered shared; /* Must be the first member. */
     struct clustered_api api;
     struct clustered_meta log;
     struct clustered_late late;
@@ -107,7 +107,7 @@ static void review(struct net_loop *l, void *clustered)
     struct raft_group *meta = s == c->node->api_shard ? js_cluster_meta(c->node->cluster) : NULL;
     if (meta != NULL && js_group_review(c->node->cluster, meta, NULL) &&
         c->handover.out.state == HANDOVER_STAYS)
-        (void)handover_begin(&c->handover, 0); /* It leads. */
+        (void)handover_begin(&c->handover, 0); /* The result is ignored, because this server leads here. */
 }
 
 bool js_clustered_open(struct js_node *n)

@@ -27,7 +27,9 @@
  *   copy_verdict.c        what becomes of a copy    copy_evidence.c        the input of that verdict
  *   clustered_reply.c     replies to clients        clustered_begin.c      giving up a lost volume
  *
- * Owner thread: the API loop, unless a comment names another. */
+ * Owner thread: the API loop, unless a comment names another.
+ *
+ * Tests: tests/cases/cluster/, test_cluster_sim, test_operator_sim, test_copy_verdict */
 #ifndef JETSTREAM_NODE_CLUSTERED_H
 #define JETSTREAM_NODE_CLUSTERED_H
 
@@ -59,22 +61,28 @@ struct js_clustered {
     struct js_node *node;
     struct account *system; /* a counted reference */
     char self[9];           /* this server's peer ID */
-    bool is_loss_confirmed; /* `empty-volume=` gives up what this server had on other volumes. */
+    /* The setting `empty-volume=` confirms that the data which this server had on other volumes is given
+     * up. */
+    bool is_loss_confirmed;
     bool expelled; /* This server was removed from the meta group, and runs nothing until it is admitted. */
     bool ended;    /* The API loop has stopped; nothing is sent or started any more. */
 
-    struct meta_engine *table;   /* the committed assignments */
-    struct meta_engine *rebuilt; /* takes the entries instead while a discarded log is fetched again */
-    struct meta_lead *lead;      /* NULL unless this server is the meta leader */
-    bool settled;                /* The table has all that was committed before this server started. */
+    struct meta_engine *table; /* the committed assignments */
+    /* While a discarded log is fetched again, this table takes the entries instead of `table`; otherwise
+     * NULL. */
+    struct meta_engine *rebuilt;
+    struct meta_lead *lead; /* NULL unless this server is the meta leader */
+    bool settled;           /* The table has all that was committed before this server started. */
     bool staging;
     bool failed;      /* An entry could not be applied, or not be acted on. */
     uint64_t applied; /* the index of the meta group's log that the table reflects */
 
-    struct handover handover;           /* of the meta group */
-    struct announcements announcements; /* of streams that await adoption, also this server's own */
+    struct handover handover; /* The planned change of the meta group's leader. */
+    /* The announcements of streams that await adoption, including this server's own. */
+    struct announcements announcements;
 
-    /* The state of each file. These ten lie in this allocation, and their headers define them. */
+    /* The state of each source file. These ten structs lie in the same allocation as this one, and their
+     * headers define them. */
     struct clustered_api *api;
     struct clustered_meta *log;
     struct clustered_late *late;
@@ -85,11 +93,12 @@ struct js_clustered {
     struct clustered_leaving *leaving;
     struct clustered_system *removal;
     struct clustered_deleted *deleted;
-    /* These are private to their files, and NULL before the start or while they are empty. */
+    /* These fields are private to their source files, and are NULL before the start or while they are
+     * empty. */
     struct clustered_marks *marks;
     struct clustered_stored *stored;
     struct clustered_adoption *adoption;
-    struct table queries; /* of struct clustered_query */
+    struct table queries; /* The running queries, as struct clustered_query. */
     struct clustered_deferred *deferred;
     struct converging *converging;
     struct clustered_reopen *reopens;
@@ -101,7 +110,8 @@ static inline bool js_clustered_is_excluded(const struct js_clustered *c)
     return c->expelled || js_cluster_is_kept_out(c->node->cluster);
 }
 
-/* Returns whether that, or a reload, has disabled JetStream. The node may be a standalone server. */
+/* Returns whether an exclusion from the cluster, or a reload, has disabled JetStream. The node may be a
+ * standalone server. */
 static inline bool js_node_is_off(const struct js_node *n)
 {
     return n->off || (n->clustered != NULL && js_clustered_is_excluded(n->clustered));

@@ -7,7 +7,7 @@
 
 /* An account that is being fetched for requests. */
 struct awaited_account {
-    struct account_load_request wish; /* first */
+    struct account_load_request wish; /* Must be the first member. */
     struct js_clustered *clustered;
     struct held_queue requests;
 };
@@ -17,7 +17,7 @@ static const struct accounts_ref *accounts_of(const struct js_clustered *c)
     return c->node->options.accounts;
 }
 
-/* Returns whether the resolver could bring the account, and JetStream does not have it yet or any more. */
+/* Returns whether JetStream lacks the account, and the resolver may be able to load it. */
 static bool is_missing(const struct js_clustered *c, slice account)
 {
     if (js_node_is_off(c->node) || meta_account(c->node->meta, account) != NULL ||
@@ -115,7 +115,8 @@ bool js_clustered_lacks_account(struct js_clustered *c, slice account)
     if (!is_missing(c, account))
         return false;
     keep_requesting(c, account);
-    return js_account_find(c->node, account) == NULL; /* a deleted account's files can still be removed */
+    /* A deleted account still has its record, through which its files can be removed. */
+    return js_account_find(c->node, account) == NULL;
 }
 
 void js_clustered_accounts_free(struct js_clustered *c)

@@ -15,7 +15,7 @@ struct clustered_accounts {
     struct names fetching; /* accounts whose requests wait for the resolver */
     struct held_budget budget;
     struct names unresolved; /* accounts that have assignments and are not loaded */
-    struct net_timer timer;  /* requests those again */
+    struct net_timer timer;  /* Requests the unresolved accounts again. */
 };
 
 /* Returns true if the request's account has to be fetched first; js_clustered_request then gets a copy later.

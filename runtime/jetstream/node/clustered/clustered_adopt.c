@@ -15,7 +15,7 @@
 #define PREFIX "$SYS.JSC."
 /* The body is that of meta_offer_write. */
 #define OFFER "STREAM.ASSIGNMENT.ADOPT"
-/* The body is the stream's creation time as a u64, and then that of CLUSTERED_CREATE_CONSUMER. */
+/* The body is the stream's creation time as a u64, followed by the body of CLUSTERED_CREATE_CONSUMER. */
 #define OFFER_CONSUMER "CONSUMER.ASSIGNMENT.ADOPT"
 /* The body is described in announcements.h. */
 #define ANNOUNCE "ADOPTION.PENDING"
@@ -39,10 +39,10 @@ struct clustered_adoption {
 
 /* ---- offers ---- */
 
-/* What one step has found. */
+/* The parameters and the results of one step. */
 struct progress {
     bool current, offers;
-    struct byte_buf left;      /* the next list */
+    struct byte_buf left;      /* The entries that stay on the list. */
     struct byte_buf announced; /* the next announcement */
 };
 
@@ -53,8 +53,8 @@ static bool awaits_adoption(const struct js_clustered *c, const struct asset_str
            js_adopt_is_listed(c, &(struct asset_name){s->account, s->name, f->name});
 }
 
-/* Only a stream that has never had replicas can be an adopted one. Any other is that of this store's old
- * cluster, which may have deleted those consumers. */
+/* Only a stream that has never had replicas can be an adopted one. Any other stream comes from this store's
+ * old cluster, which may have deleted the listed consumers. */
 bool js_adopt_has_consumers_for(const struct js_clustered *c, const struct asset_name *name)
 {
     struct js_account *a = js_account_find(c->node, name->account);
@@ -69,8 +69,8 @@ bool js_adopt_has_consumers_for(const struct js_clustered *c, const struct asset
     return has;
 }
 
-/* Offers consumers with their states, because the cluster has adopted another server's copy of their stream.
- */
+/* Offers the listed consumers with their states, because the cluster has adopted their stream from another
+ * server's store. */
 static void offer_to_other_copy(struct js_clustered *c, struct js_account *a, const struct asset_stream *s)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);
@@ -158,8 +158,8 @@ static void advance_stream(struct js_clustered *c, struct js_account *a, const s
     stream_config_free(&config);
 }
 
-/* Advances the entries of a stream whose name the table has. The change of the table has decided the stream.
- */
+/* Advances the list entries of a stream whose name the table already has. The stream itself was decided when
+ * the table changed, so mainly its consumers are left. */
 static void advance_consumers(struct js_clustered *c, struct js_account *a, const struct adopt_group *g,
                               const struct asset_stream *s, struct progress *p)
 {
@@ -181,7 +181,8 @@ static void advance_consumers(struct js_clustered *c, struct js_account *a, cons
     }
 }
 
-/* An account without JetStream keeps its entries and holds up nothing. js_clustered_account wakes us. */
+/* Advances the list entries of one stream. An account without JetStream keeps its entries, and does not count
+ * as undecided. js_clustered_account triggers another step when the account arrives. */
 static void advance(struct js_clustered *c, const struct adopt_group *g, struct progress *p)
 {
     struct js_account *a =
@@ -281,7 +282,8 @@ static enum store_rc advance_rename(struct js_clustered *c, bool offers)
 
 /* ---- steps ---- */
 
-/* The leader ignores the offers of a server that is no member yet. */
+/* Returns true if offers are to be sent now, and schedules the next ones with backoff. None are sent before
+ * this server is a member, because the meta leader would ignore them. */
 static bool offers_are_due(struct js_clustered *c, const struct raft_status *s)
 {
     struct clustered_adoption *d = c->adoption;
@@ -293,7 +295,8 @@ static bool offers_are_due(struct js_clustered *c, const struct raft_status *s)
     return true;
 }
 
-/* Only midge adopts streams. A Go server that leads is requested to step down in favour of this one. */
+/* If a Go server is the meta leader, requests it to step down in favour of this server, because only midge
+ * adopts streams. */
 static void replace_go_leader(struct js_clustered *c, const struct raft_status *s)
 {
     const struct js_peer *leader = js_node_peer(c->node, s->leader);

@@ -18,7 +18,7 @@
 
 #include "jetstream/node/clustered/clustered.h"
 
-/* ---- the server that brings them ---- */
+/* ---- the server that offers streams ---- */
 
 /* Reads the list. Call it before the meta group starts. */
 enum store_rc js_adopt_open(struct js_clustered *);
@@ -30,12 +30,13 @@ bool js_adopt_step(struct js_clustered *, bool current);
 /* Returns whether nothing is listed, and no rename is unfinished. */
 bool js_adopt_is_complete(const struct js_clustered *);
 bool js_adopt_is_listed(const struct js_clustered *, const struct asset_name *);
-/* Returns whether a stored stream has listed consumers that the cluster's adopted copy of it lacks. */
+/* Returns whether a stored stream has listed consumers that the stream of that name, which the cluster has
+ * adopted, lacks. */
 bool js_adopt_has_consumers_for(const struct js_clustered *, const struct asset_name *);
 /* Returns whether the group is this server alone, under the name that it had before a rename. */
 bool js_adopt_is_on_former_name(const struct js_clustered *, const struct asset_group *);
 
-/* ---- the others ---- */
+/* ---- the receiving servers ---- */
 
 /* Handles a message on $SYS.JSC.`what`. Returns false if it is none of this module's. */
 bool js_adopt_receive(struct js_clustered *, slice what, slice body);

@@ -25,7 +25,7 @@
 
 enum tag { TAG_API, TAG_STREAM_INFO, TAG_CONSUMER_INFO, TAG_REPORT, TAG_ANSWER, TAG_USAGE, TAG_HANDOVER };
 
-/* ---- who answers ---- */
+/* ---- which server replies ---- */
 
 const struct js_peer *js_clustered_peer(const struct js_clustered *c, slice id)
 {
@@ -75,14 +75,16 @@ bool js_clustered_on_midge(const struct js_clustered *c, slice account, slice st
     return all;
 }
 
-/* Since then, if not 0. */
+/* Returns true if a group that has had no leader from the time `since` on has waited too long for one. The
+ * limit depends on whether a quorum is online. A `since` of 0 means that the group has a leader. */
 static bool has_waited(const struct js_clustered *c, int64_t since, bool quorum)
 {
     return since != 0 &&
            c->node->api_loop->now - since > (quorum ? HOSTED_LEADERLESS_NS : CLUSTERED_NO_QUORUM_NS);
 }
 
-/* Nobody leads the cluster, and that will last. A member that has failed cannot know it. */
+/* Returns true if the meta group has had no leader for too long. A member that has failed cannot judge that,
+ * and returns false while another member is healthy. */
 static bool is_leaderless(const struct js_clustered *c)
 {
     const struct js_cluster *cluster = c->node->cluster;
@@ -97,7 +99,8 @@ static bool leads_stream(struct hosted_stream *h)
     return h != NULL && (atomic_load(&h->role.hands_over) || hosted_stream_leads(h));
 }
 
-/* A removed replica can lead until the others have taken over. */
+/* Returns the role of a replica that the assignment has removed. It can still lead until the others have
+ * taken over. */
 static enum api_role role_of_removed(const struct js_clustered *c, const struct asset_stream *s,
                                      const struct asset_consumer *a)
 {
@@ -114,23 +117,30 @@ enum api_role js_clustered_role(void *ctx, const struct asset_stream *s, const s
     struct hosted_stream *h = js_node_hosted(c->node, s->account, s->name);
     const struct meta_account *shown = h == NULL ? meta_account(c->node->meta, s->account) : NULL;
     if (h == NULL && s->stopped == NULL && (shown == NULL || meta_stream(shown, s->name) == NULL))
-        return API_FOLLOWS; /* the table is still being read or caught up: the API does not know the stream
-                               yet */
+        /* The table is still being read or caught up, so the API does not know the stream yet. */
+        return API_FOLLOWS;
     if (h != NULL && !hosted_stream_leads(h) && js_holder_has_announced(c, s))
-        return API_FOLLOWS; /* This replica is still empty. The holder replies with the ways forward. */
-    if (js_clustered_defers(c, s, a)) /* A sound member leads, or reports that nobody does. */
+        /* This replica is still empty. The server that holds the stream's data replies, and names the
+         * operator's options. */
+        return API_FOLLOWS;
+    /* This server has failed. A healthy member leads, or reports that there is no leader. */
+    if (js_clustered_defers(c, s, a))
         return (h != NULL && a != NULL) || leads_stream(h) ? API_LEADS : API_FOLLOWS;
     int64_t since = h == NULL ? 0 : atomic_load(&h->role.leaderless);
     size_t members = s->now->group.peers.count;
-    if (has_waited(c, since, js_clustered_online(c, &s->now->group) > members / 2)) /* nor its consumers */
+    /* A stream without a leader makes its consumers count as leaderless too. */
+    if (has_waited(c, since, js_clustered_online(c, &s->now->group) > members / 2))
         return API_LEADERLESS;
-    if (a != NULL) /* on its loop it is known who leads: the others say nothing */
+    /* Only the stream's loop knows whether this replica leads the consumer, and a follower does not reply. */
+    if (a != NULL)
         return API_LEADS;
     return h == NULL || leads_stream(h) ? API_LEADS : API_FOLLOWS;
 }
 
-/* After accounts were added, the server of a stream of the default account may bring it in one of them. It
- * announces that before it replies to the meta leader. */
+/* Returns true if a stream of this name may be about to move from the global account, which no longer has
+ * JetStream, into another account. After accounts were configured, the stream's only server may offer it in
+ * one of them. That server announces this before it replies to the meta leader, so the result is false once
+ * it has caught up. */
 static bool may_have_moved(const struct js_clustered *c, const struct meta_engine *table, slice stream)
 {
     const struct asset_stream *old = meta_engine_stream(table, SLICE_LIT("$G"), stream);
@@ -145,7 +155,8 @@ static bool may_have_moved(const struct js_clustered *c, const struct meta_engin
     return false;
 }
 
-/* Returns whether the meta leader would decide a request without an asset that a server is about to bring. */
+/* Returns whether the request concerns a stream or consumer that a server is about to offer for adoption, so
+ * that the meta leader must not decide it yet. */
 static bool awaits_adoption(const struct js_clustered *c, const struct meta_engine *table,
                             enum js_request_scope asked, slice account, slice stream, slice consumer)
 {
@@ -186,8 +197,8 @@ static void note_needs(struct js_clustered *c, struct api_view view, enum js_req
     }
 }
 
-/* The members of a stream without a leader reply from their own state. One with a hung disk may never do so.
- */
+/* Returns true if this server must not serve the info of a leaderless stream. The members of such a stream
+ * reply from their own state, but a member whose disk hangs may never finish that reply. */
 static bool cannot_describe(struct js_clustered *c, slice account, slice stream)
 {
     if (!js_clustered_has_failed(c) || !js_cluster_disk_fails(c->node->cluster))
@@ -242,8 +253,8 @@ static void tick(void *ctx)
         net_arm(c->node->api_loop, &c->api->timer, next, tick, c);
 }
 
-/* Of the system account itself only some may be asked by anybody; for the rest the server answers that the
- * client is connected to. */
+/* Returns true for the system account's own API requests that every server must consider. Its other requests
+ * are handled only by the server to which the client is connected. */
 static bool is_for_all(slice subject)
 {
     slice rest = slice_from(subject, sizeof("$JS.API.") - 1);
@@ -251,7 +262,8 @@ static bool is_for_all(slice subject)
            slice_starts(rest, SLICE_LIT("META.")) || slice_starts(rest, SLICE_LIT("SERVER."));
 }
 
-/* On any server: one of them may have the JetStream that is asked. */
+/* Returns true if the account has a leaf connection on any server. The request may then be meant for the
+ * JetStream beyond that connection. */
 static bool has_leafs(const struct js_clustered *c, slice account)
 {
     const struct account *a = accounts_find(accounts_now(c->node->options.accounts), account);
@@ -287,7 +299,8 @@ void js_clustered_request(struct js_clustered *c, const struct internal_msg *l, 
                                .hdr = l->hdr,
                                .data = l->data};
     if (codec_headers_get(l->hdr, SLICE_LIT(CLIENT_INFO_HEADER), &r.client)) {
-        if (!client_info_read(l->hdr, &info, room)) { /* it must not pass for a system account request */
+        /* A request with an unreadable header must not be taken for one of the system account. */
+        if (!client_info_read(l->hdr, &info, room)) {
             log_limited_key(c->node->options.log, LOG_WRN, SLICE_LIT(CLIENT_INFO_HEADER),
                             "JetStream request dropped: its " CLIENT_INFO_HEADER " header cannot be read");
             return;

@@ -29,13 +29,14 @@ struct clustered_api {
     struct net_timer timer; /* sends the API's delayed replies */
     struct served served;
     struct leader_wait for_lead;
-    struct leader_wait for_commit; /* infos of unknown assets, which the next commit may create */
+    struct leader_wait for_commit; /* Info requests for unknown assets, which the next commit may create. */
 
     /* These describe the request that js_clustered_request is serving, and mean nothing outside that call. */
-    bool asks_handover;                 /* It goes to the handover if it needs the meta leader. */
-    bool needs_lead;                    /* It is left to this server's next role. */
-    bool needs_commit;                  /* It waits in `for_commit`. */
-    struct hosted_stream *needs_stream; /* It waits for this stream's leader; or NULL. */
+    bool asks_handover; /* The request goes to the handover if it needs the meta leader. */
+    /* The request waits until this server's role in the meta group is decided. */
+    bool needs_lead;
+    bool needs_commit;                  /* The request waits in `for_commit`. */
+    struct hosted_stream *needs_stream; /* The stream for whose leader the request waits, or NULL. */
 };
 
 /* Subscribes to $JS.API.> and the internal subjects, and starts the usage reports. Returns false on
@@ -45,19 +46,20 @@ bool js_clustered_listen(struct js_clustered *);
 const struct js_peer *js_clustered_peer(const struct js_clustered *, slice id);
 /* Returns whether this server has failed (raft_groups/fitness.h). */
 bool js_clustered_has_failed(const struct js_clustered *);
-/* Returns whether it has, and another server of the stream or consumer is sound. It then replies only for
- * what it leads. The consumer may be NULL. */
+/* Returns whether this server has failed while another server of the stream or consumer is healthy. This
+ * server then replies only for what it leads. The consumer may be NULL. */
 bool js_clustered_defers(const struct js_clustered *, const struct asset_stream *,
                          const struct asset_consumer *);
 /* Serves an API request, or holds a copy until it has reached the next stage. */
 void js_clustered_request(struct js_clustered *, const struct internal_msg *, enum request_stage);
 /* Publishes a message in the system account. Does nothing after js_clustered_stop. */
 void js_clustered_publish(struct js_clustered *, slice subject, slice reply, slice data);
-/* Does the same without a reply subject, unless writing the body has failed. Frees the body. */
+/* Publishes the body in the system account without a reply subject, unless writing the body has failed. Frees
+ * the body. */
 void js_clustered_send(struct js_clustered *, slice subject, struct codec_out *body);
 
-/* Returns whether this server serves a request, ignores it, or refuses it with the failure. It is the `whose`
- * callback of struct js_api_sink. */
+/* Returns whether this server serves a request, ignores it, or refuses it with the failure. It is the
+ * `disposition` callback of struct js_api_sink. */
 enum js_disposition js_clustered_responder(void *node, enum js_request_scope, slice account, slice stream,
                                            slice consumer, struct js_failure *);
 /* Returns this server's role for a stream, or for its consumer if that is not NULL. Every replica of a

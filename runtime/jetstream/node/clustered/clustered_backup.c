@@ -10,8 +10,8 @@
 /* The body of a query for a consumer's whole state. A server that does not know it replies with the info. */
 #define STATE_QUERY "{\"midge_state\":true}"
 
-/* A backup goes without a consumer that was deleted meanwhile, or that cannot outlive its server and keeps no
- * message, like a watcher's. */
+/* Returns true if a backup may omit the consumer when its state is unknown. That holds if it was deleted
+ * meanwhile, or if it cannot outlive its server and retains no message, like a watcher's consumer. */
 static bool is_dispensable(const struct asset_stream *s, const char *name)
 {
     const struct consumer_assignment *k = meta_engine_consumer(s, slice_str(name));
@@ -44,7 +44,8 @@ static void run(void *ctx)
     js_clustered_start_task(c, t, &with);
 }
 
-/* Queries the consumer's leader, unless its only replica is on this server. */
+/* Queries the consumer's leader for its state, unless the consumer's only replica is on this server. Returns
+ * false on allocation failure. */
 static bool ask(struct clustered_query *b, const struct asset_stream *s, const struct asset_consumer *k)
 {
     struct js_clustered *c = b->clustered;
@@ -95,7 +96,8 @@ void js_clustered_backup_on_reply(struct clustered_query *b, slice body)
 
 /* ---- the consumer's leader ---- */
 
-/* [stream's loop] The query has the consumer's name, and the reply subject as its text. */
+/* [stream's loop] Replies with the state of the consumer q->name to the subject q->text, if this server leads
+ * that consumer. */
 static void send_state(struct hosted_stream *h, const struct js_args *q)
 {
     const struct hosted_consumer *k = hosted_consumer_find(h, q->name);
@@ -105,7 +107,7 @@ static void send_state(struct hosted_stream *h, const struct js_args *q)
     struct byte_buf body = {0};
     peer_consumer_state_write(&body, q->name, consumer_store_state(consumer_state_store(k->engine)),
                               js_shard_wall(h->shard));
-    if (!body.failed) /* else the backup fails for want of this state */
+    if (!body.failed) /* Without a reply, the backup fails for lack of this state. */
         js_shard_send(h->shard, system, &(struct js_outgoing){.to = q->text, .data = buf_view(&body)});
     buf_free(&body);
 }

@@ -18,12 +18,14 @@
 #include "jetstream/node/control/task_queue.h"
 #include "jetstream/stream/sync.h"
 
-#define SOON        (NS_PER_SECOND / 20)
-#define LATER       (NS_PER_SECOND / 2)
-#define RETRY       (5 * NS_PER_SECOND) /* a report that has changed nothing */
-#define LONG_WAIT   12u                 /* steps that only waited: about five seconds */
+#define SOON  (NS_PER_SECOND / 20)
+#define LATER (NS_PER_SECOND / 2)
+#define RETRY (5 * NS_PER_SECOND) /* The pause before repeating a report that has changed nothing. */
+/* This many consecutive steps that only waited take about five seconds. */
+#define LONG_WAIT   12u
 #define STATE_QUERY "{\"state\":true}"
-#define ABSENT      "REPLICA.ABSENT" /* after $SYS.JSC.; the body is the peer ID and the name of the group */
+/* The subject follows "$SYS.JSC.". The body is the peer ID and the name of the group. */
+#define ABSENT "REPLICA.ABSENT"
 
 /* Steps in addition to those of enum converge_act. */
 enum { CONVERGE_EVICT = CONVERGE_STEP_DOWN + 1, CONVERGE_REASSIGN, CONVERGE_HEARTBEAT };
@@ -34,8 +36,8 @@ struct converging {
     struct js_clustered *clustered;
     struct hosted_stream *stream;
     struct net_timer timer;
-    bool away; /* it is posted to the stream's loop */
-    bool gone; /* it has ended, and is freed when it returns */
+    bool away; /* The struct is posted to the stream's loop. */
+    bool gone; /* The migration has ended, and the struct is freed when it returns to the API loop. */
     bool led;  /* this server led the group at the last inspection */
     slice account, name, consumer;
     char token[CLUSTERED_TOKEN];
@@ -43,11 +45,12 @@ struct converging {
 
     /* The current step and its result. */
     struct converge_view view;
-    int act;          /* an enum converge_act, or one of the steps above */
-    bool absent;      /* the stream is open and idle, and has no such replica */
+    int act; /* an enum converge_act, or one of the steps above */
+    /* The stream is open and idle, and this server has no replica of the migrating group. */
+    bool absent;
     unsigned waits;   /* consecutive steps that only waited */
-    int64_t pace;     /* between steps */
-    unsigned reports; /* since the assignment last changed */
+    int64_t pace;     /* The base interval between steps. */
+    unsigned reports; /* The number of reports to the meta leader since the assignment last changed. */
     const char *type;
     char text[160]; /* the description for js_converge_status */
     raft_id peers[PEER_SET_MAX];
@@ -99,7 +102,8 @@ static void look(struct converging *g, struct raft_group *group)
     g->view.leaderless = s.leader == 0;
     g->view.last = hosted_store_state(g->stream).last;
     snprintf(g->view.group, sizeof g->view.group, "%.*s", ROOT_TEXT(member_of(g)->config.name));
-    g->view.changing = s.changing || stream_awaits_sync(g->stream->engine); /* The log must stay so long. */
+    /* A stream that awaits an fsync counts as changing, because its Raft log must be kept until then. */
+    g->view.changing = s.changing || stream_awaits_sync(g->stream->engine);
     for (uint32_t i = 0; i < s.peers.count; i++) {
         if (s.peers.ids[i] == self)
             add_peer(
@@ -120,7 +124,8 @@ static void act(const struct converging *g, struct raft_group *group)
     else if (g->act == CONVERGE_REMOVE)
         js_group_event(group, (struct raft_event){.type = RAFT_EV_REMOVE_PEER, .peer = g->peers[0]});
     else if (g->act == CONVERGE_STEP_DOWN)
-        (void)handover_begin(&member_of(g)->handover, g->peers[0]); /* Otherwise it no longer leads. */
+        /* This fails only if this replica no longer leads. */
+        (void)handover_begin(&member_of(g)->handover, g->peers[0]);
     else if (g->act == CONVERGE_HEARTBEAT)
         js_group_event(group, (struct raft_event){.type = RAFT_EV_HEARTBEAT});
     else if (g->act == CONVERGE_EVICT || g->act == CONVERGE_REASSIGN)
@@ -136,7 +141,7 @@ static void run_step(struct net_task *task, struct net_loop *l)
     struct hosted_stream *h = g->stream;
     (void)l;
     if (h->shard->stopped)
-        return; /* it is freed with the node */
+        return; /* The migration is freed with the node. */
     struct group_member *m = member_of(g);
     struct raft_group *group =
         hosted_stream_is_open(h) && stream_ready(h->engine) && m != NULL ? m->group : NULL;
@@ -163,8 +168,8 @@ static void again(struct converging *g, int64_t wait)
     net_arm(l, &g->timer, l->now + wait, begin, g);
 }
 
-/* Tells the other replicas that they need not wait for this server, if it is removed from the group. Returns
- * whether it has. The caller knows that no replica runs here. */
+/* If this server is removed from the group, tells the other replicas that they need not wait for it. Returns
+ * whether it has sent that report. The caller has checked that no replica runs here. */
 static bool report_absence(const struct converging *g)
 {
     struct js_clustered *c = g->clustered;
@@ -189,8 +194,8 @@ bool js_converge_receive(struct js_clustered *c, slice what, slice body)
     if (!slice_eq_str(what, ABSENT))
         return false;
     for (struct converging *g = c->converging; g != NULL && body.len > sizeof(raft_id); g = g->next) {
-        if (!g->away &&
-            slice_eq_str(slice_from(body, sizeof(raft_id)), g->view.group)) /* The report is repeated. */
+        /* A migration that is on the stream's loop misses the report, which its sender repeats. */
+        if (!g->away && slice_eq_str(slice_from(body, sizeof(raft_id)), g->view.group))
             migration_note_absent(&g->migration, raft_id_of((const char *)body.ptr));
     }
     return true;
@@ -216,9 +221,9 @@ static void begin(void *ctx)
         go_there(g, CONVERGE_WAIT);
 }
 
-/* ---- who has the messages ---- */
+/* ---- the peers' last sequences ---- */
 
-/* [stream's loop] The text of the query is its reply subject. */
+/* [stream's loop] Sends this server's ID and the stream's state to the reply subject in q->text. */
 static void send_state(struct hosted_stream *h, const struct js_args *q)
 {
     struct js_node *n = h->shard->node;
@@ -292,7 +297,7 @@ static void take_step(struct converging *g, const struct converge_input *s, cons
     switch (step->act) {
     case CONVERGE_REPORT:
     case CONVERGE_BLOCKED:
-        report(g, s, step); /* A change of the meta leader can lose it. */
+        report(g, s, step); /* The report is repeated, because a change of the meta leader can lose it. */
         again(g, g->reports < 4 ? (LATER / 2) << g->reports++ : RETRY);
         return;
     case CONVERGE_ADD:
@@ -300,7 +305,7 @@ static void take_step(struct converging *g, const struct converge_input *s, cons
     case CONVERGE_STEP_DOWN:
         go_there(g, (int)step->act);
         return;
-    case CONVERGE_WAIT: /* others say how far they are when they hear from us */
+    case CONVERGE_WAIT: /* A heartbeat makes the other replicas report their progress. */
         go_there(g, CONVERGE_HEARTBEAT);
         return;
     }
@@ -360,9 +365,9 @@ static bool has_unassigned_member(const struct converge_view *v, const struct as
     return false;
 }
 
-/* Gives a group without a leader the members of its assignment, after an election has had its time. During a
- * move those include learners. They cannot elect a replica that only lags: each has a longer log than that
- * replica, or casts empty votes. */
+/* Gives a leaderless group the members of its assignment, after an election has had enough time. During a
+ * move the members include learners. They cannot elect a replica that merely lags, because each has a longer
+ * log than that replica or votes as an empty replica. */
 static void reassign(struct converging *g, const struct asset_group *group)
 {
     struct js_clustered *c = g->clustered;
@@ -446,7 +451,7 @@ static void step_done(struct net_task *task, struct net_loop *l)
     const struct consumer_assignment *a =
         s == NULL || g->consumer.len == 0 ? NULL : meta_engine_consumer(s, g->consumer);
     if (s == NULL || (g->consumer.len > 0 && a == NULL))
-        return; /* its end has not come here yet */
+        return; /* The asset was removed, and the change that ends this migration has not arrived yet. */
     int64_t wait = g->waits < LONG_WAIT && g->pace << g->waits < LATER ? g->pace << g->waits : LATER;
     if (g->act == CONVERGE_WAIT && g->view.term == 0 && (g->led || !g->view.leaderless))
         g->waits = 0; /* reassign counts only the time without a leader. */
@@ -511,7 +516,8 @@ void js_converge_request(struct js_account *a, slice stream, slice consumer)
                                                                    : NULL;
     if (g != NULL && group_has_log(g) && asset_group_has(g, slice_str(c->self)) &&
         *find(c, s->account, stream, consumer) == NULL)
-        (void)add(c, s->account, stream, consumer); /* The next leader asks again. */
+        /* After an allocation failure, the next leader requests the migration again. */
+        (void)add(c, s->account, stream, consumer);
 }
 
 bool js_converge_on_change(struct js_clustered *c, const struct meta_change *m)
@@ -526,7 +532,7 @@ bool js_converge_on_change(struct js_clustered *c, const struct meta_change *m)
     bool ok = true;
     if (*at != NULL) {
         (*at)->reports = 0;
-        /* A server that stops waits for the moves of its ephemeral consumers. */
+        /* Ephemeral consumers migrate faster, because a stopping server waits for them. */
         (*at)->pace = m->consumer != NULL && m->consumer->config.durable_name.len == 0 ? SOON / 5 : SOON;
     }
     if (needed && *at == NULL)
@@ -537,7 +543,7 @@ bool js_converge_on_change(struct js_clustered *c, const struct meta_change *m)
         end(c, at);
     at =
         m->consumer != NULL ? find(c, m->account, s->config.name, SLICE_EMPTY) : &(struct converging *){NULL};
-    if (*at != NULL && !(*at)->away) /* it waits for its consumers */
+    if (*at != NULL && !(*at)->away) /* The stream's migration may be waiting for this consumer. */
         again(*at, SOON);
     return ok;
 }
@@ -571,7 +577,7 @@ void js_converge_add_info(struct js_clustered *c, slice account, slice stream, s
     meta_view_put_desired(js_cluster_peers(c->node->cluster), &w, &s->now->group.desired,
                           type != NULL ? g->text : NULL, type);
     if (codec_out_ok(&desired)) {
-        cluster->len--; /* its brace */
+        cluster->len--; /* Removes the object's closing brace. */
         codec_out_put(cluster, SLICE_LIT(",\"desired\":"));
         codec_out_put(cluster, codec_out_slice(&desired));
         codec_out_byte(cluster, '}');
@@ -581,7 +587,8 @@ void js_converge_add_info(struct js_clustered *c, slice account, slice stream, s
 
 void js_converge_add_consumer_info(struct js_clustered *c, const struct js_task *t, struct codec_out *info)
 {
-    static const char key[] = "\"cluster\":{"; /* A string would have the quotes escaped. */
+    /* This cannot match inside a JSON string, where the quotes would be escaped. */
+    static const char key[] = "\"cluster\":{";
     const struct asset_stream *s = meta_engine_stream(c->table, t->account, t->stream);
     const struct consumer_assignment *k = s == NULL ? NULL : meta_engine_consumer(s, t->consumer);
     const uint8_t *at =

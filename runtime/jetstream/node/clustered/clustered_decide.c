@@ -85,7 +85,8 @@ static bool decide(struct js_clustered *c, const struct js_task *t, const struct
     return js_fail_text(f, JS_ERR_STREAM_GENERAL, "task %d is not one for the meta leader", (int)t->kind);
 }
 
-/* An operator asks for another account: it is as if that did, in its own way, for the stream answers it. */
+/* Rewrites an operator's move or cancel request for another account as that account's own request, because
+ * the stream's servers reply to it in that form. */
 static void ask_for(const struct js_task *t, struct client_info *client, struct meta_request *ask,
                     struct codec_out *subject)
 {
@@ -110,7 +111,8 @@ static bool follows_meta(const struct js_clustered *c, slice id)
     return peer != NULL && peer->online;
 }
 
-/* Whoever would answer is away: all servers of the stream, or of its consumer. */
+/* Returns true if no server of the stream, or of the consumer to be deleted, is online and applies
+ * assignments. None of them would reply. */
 static bool is_offline(struct js_clustered *c, const struct js_task *t)
 {
     slice stream = t->kind == JS_STREAM_CREATE ? t->stream_config.name : t->stream;
@@ -128,8 +130,8 @@ static bool is_offline(struct js_clustered *c, const struct js_task *t)
 static void request_index(struct js_clustered *c, struct js_task *t)
 {
     uint8_t room[CLIENT_INFO_ROOM];
-    struct client_info client = {.cluster =
-                                     c->node->options.clustering.name}; /* an operator's says nothing */
+    /* A request of the system account has no client info, so this cluster is the default. */
+    struct client_info client = {.cluster = c->node->options.clustering.name};
     struct js_failure why = {0};
     struct meta_request ask = {&client, t->subject, t->reply, js_node_wall(c->node)};
     struct codec_out subject = js_out();
@@ -150,7 +152,8 @@ static void request_index(struct js_clustered *c, struct js_task *t)
         ask_for(t, &client, &ask, &subject);
     bool ok = js_holder_allows(c, t, &why) && decide(c, t, &ask, &why);
     free(subject.ptr);
-    if (removes && why.error == JS_ERR_INSUFFICIENT_RESOURCES) /* The API has taken it out of the catalog. */
+    /* The API has already removed the asset from the catalog, which must be restored. */
+    if (removes && why.error == JS_ERR_INSUFFICIENT_RESOURCES)
         js_clustered_rebuild_view(c, js_clustered_table(c));
     if (!ok && why.error == JS_ERR_CLUSTER_NO_PEERS && js_clustered_await_servers(c, t))
         return;
@@ -203,7 +206,9 @@ static void begin_again(struct js_clustered *c, struct js_task *t)
     answer(c, t, &(struct js_task_result){.failure = ok ? NULL : &why});
 }
 
-/* Is it here? Else its server is asked, for lists; these also ask who leads it among several. */
+/* Returns true if this server can run the task itself. Otherwise the asset's server is queried. List requests
+ * always query for an asset with several replicas, to get the leader's info. Sets *lingers if the asset may
+ * run elsewhere although this server has it. */
 static bool is_here(struct js_clustered *c, const struct js_task *t, bool *lingers)
 {
     const struct asset_stream *s = meta_engine_stream(c->table, t->account, t->stream);
@@ -215,7 +220,8 @@ static bool is_here(struct js_clustered *c, const struct js_task *t, bool *linge
         (slice_eq_str(t->subject, "$JS.API.STREAM.LIST") ||
          slice_starts(t->subject, SLICE_LIT("$JS.API.CONSUMER.LIST."))))
         return false;
-    *lingers |= s != NULL && js_clustered_defers(c, s, a); /* What it cannot find may run elsewhere. */
+    /* On a failed server, an asset that is not found may run elsewhere. */
+    *lingers |= s != NULL && js_clustered_defers(c, s, a);
     return s == NULL || js_clustered_role(c, s, a) != API_ABSENT;
 }
 
@@ -239,7 +245,8 @@ void js_clustered_task(void *node, struct js_task *t)
     switch (t->kind) {
     case JS_CONSUMER_CREATE:
     case JS_CONSUMER_UPDATE:
-        if (t->consumer_config.direct) { /* It gets no assignment, and runs on this server only. */
+        /* A direct consumer gets no assignment, and runs on this server only. */
+        if (t->consumer_config.direct) {
             struct hosted_stream *h = js_node_hosted(n, t->account, t->stream);
             if (h != NULL && atomic_load(&h->role.hands_over) && !hosted_stream_leads(h))
                 js_task_end(n, t, JS_ERR_CLUSTER_NOT_AVAIL);

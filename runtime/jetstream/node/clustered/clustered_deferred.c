@@ -12,13 +12,14 @@ struct clustered_deferred {
     struct js_task *task;
     struct net_timer timer; /* fires at the deadline, or in the turn after a change */
     int64_t deadline;
-    enum js_error outcome; /* of a delete: its reply after the commit */
-    uint64_t proposal; /* of js_clustered_confirm: its last entry, as js_clustered.proposed counts; or 0 */
-    int64_t led_since; /* the leadership in which that was proposed */
+    enum js_error outcome; /* For a delete, the result to reply with after the commit. */
+    /* For js_clustered_confirm, the count of proposals that must be committed; otherwise 0. */
+    uint64_t proposal;
+    int64_t led_since; /* The start time of the leadership in which those entries were proposed. */
 };
 
 /* Returns whether a member has not reported its limits yet, or a configured server has not joined. A server
- * that was online and has gone is not expected, because the client has to learn of that. */
+ * that was online and has gone is not waited for, because the client has to learn of that outage. */
 static bool expects_more_servers(const struct js_clustered *c)
 {
     const struct js_peers *peers = js_cluster_peers(c->node->cluster);

@@ -1,9 +1,9 @@
 /* clustered_deferred.h: holds requests that the meta leader cannot answer yet, for about four seconds at
  * most.
  *
- * A new cluster has a leader as soon as
- * a quorum is there, but can place little until the last server is. And the leader's table includes its
- * proposals, so an asset that it lacks can return after an election.
+ * A new cluster has a leader as soon as a quorum is there, but can place few streams until the last server
+ * has joined. And the leader's table includes its proposals, so an asset that it lacks can return after an
+ * election.
  *
  * Owner thread: the API loop, unless a comment names another. */
 #ifndef JETSTREAM_NODE_CLUSTERED_DEFERRED_H
@@ -14,7 +14,8 @@
 /* Call it when a task has found no suitable peers. Returns true if more servers are expected; the task then
  * goes to js_clustered_task again after the next change. After false the caller must refuse the task. */
 bool js_clustered_await_servers(struct js_clustered *, struct js_task *);
-/* Does the same, for two seconds, with the creation of a consumer whose stream is getting more replicas. */
+/* Like js_clustered_await_servers, but holds the creation of a consumer for up to two seconds while its
+ * stream is getting more replicas. */
 bool js_clustered_await_replicas(struct js_clustered *, struct js_task *);
 /* Completes a delete of something that the leader's table lacks. The reply is `outcome` once the removal is
  * committed, and error 10008 if it may never be. The delete is not carried out later. */

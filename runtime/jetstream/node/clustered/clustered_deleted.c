@@ -4,8 +4,8 @@
 #include "jetstream/node/control/removal.h"
 
 #define FILE_NAME ROOT_STAGING "/" ROOT_OWN_PREFIX "deleted"
-/* The bodies of the first two are tombstones, and that of the last is an account's name. Its subject ends
- * with the domain, because $SYS.JSC.> also reaches leaf nodes that have a JetStream of their own. */
+/* The bodies of QUERY and CONFIRM are tombstones. The body of PURGE is an account's name, and its subject
+ * ends with the domain, because $SYS.JSC.> also reaches leaf nodes that have a JetStream of their own. */
 #define QUERY   "DELETED.QUERY"
 #define CONFIRM "DELETED.CONFIRM"
 #define PURGE   "DELETED.ACCOUNT_"
@@ -36,7 +36,8 @@ void js_deleted_save(struct js_clustered *c)
 
 /* ---- between servers ---- */
 
-/* Returns false for an item that no delete can explain. */
+/* Writes the tombstone that would prove the item's deletion. Returns false unless the item is a stream that
+ * was set aside for lack of an assignment. */
 static bool tombstone_of(const struct js_clustered *c, const struct set_aside_item *item,
                          uint8_t out[TOMBSTONE_SIZE])
 {

@@ -89,8 +89,8 @@ static struct raft_assignment describe_assignment(const struct js_clustered *c,
     return a;
 }
 
-/* Returns whether the meta entry that is being applied was made after this server started. Changes that were
- * staged are reported later, and may be older than the last entry. */
+/* Returns whether the meta entry that is being applied was created after this server started. It is false for
+ * staged changes, which are reported later and may be older than the last entry. */
 static bool applies_live_entry(const struct js_clustered *c)
 {
     struct raft_group *g = js_cluster_meta(c->node->cluster);
@@ -108,10 +108,12 @@ static bool may_have_led(const struct js_clustered *c, const struct meta_change 
     return !js_stored_is_reviewed(c) && !(creates && applies_live_entry(c));
 }
 
-/* `predates_start`: a server that has lost its disk gets old assignments from the meta group's log again. Its
- * empty log is then a loss, and its vote must not elect a replica that lacks committed entries.
- * `restores`: the assignment creates the stream from a backup. Only then is a learner's group new; any
- * other learner may have been a member, and voted, before. Returns NULL on allocation failure. */
+/* Builds the configuration of this server's replica for the goal, or returns NULL on allocation failure.
+ * `predates_start` says that the assignment is older than this process. A server that has lost its disk gets
+ * such assignments from the meta group's log again. Its empty log is then a loss, and its vote must not elect
+ * a replica that lacks committed entries. `restores` says that the assignment creates the stream from a
+ * backup. Only then is a learner's group new, because any other learner may have been a voting member
+ * before. */
 static struct replica_config *describe_replica(const struct js_clustered *c, struct js_goal *goal,
                                                const struct meta_change *m, bool fresh, bool predates_start,
                                                bool restores)
@@ -130,10 +132,11 @@ static struct replica_config *describe_replica(const struct js_clustered *c, str
         ids[i] = raft_id_of((const char *)peers->items[i].ptr);
     if (lingers)
         ids[peers->count] = js_cluster_self(c->node->cluster);
-    bool is_new = sole || (fresh && !predates_start); /* whatever a sole founder has, nobody else has more */
-    /* Until a restored stream's group has had a leader all its logs are empty, and only one server has the
-     * messages. So the others are learners after a restart too; one whose log has entries is promoted at
-     * once. */
+    /* A sole founder counts as new, because no other server can have a longer log. */
+    bool is_new = sole || (fresh && !predates_start);
+    /* Until a restored stream's group has had a leader, all its logs are empty, and only one server has the
+     * messages. So the other servers are learners after a restart too. A learner whose log has entries is
+     * promoted at once. */
     bool learner = !sole && !lingers && group_learner(g, self, !fresh && !restores);
     /* Only a preferred member begins in term 1. A restored disk may have lost an earlier log of this group,
      * whose terms must not be used again (raft/rollback.c). */
@@ -153,8 +156,9 @@ static struct replica_config *describe_replica(const struct js_clustered *c, str
     return replica;
 }
 
-/* The servers report their usage at different moments, so a replica stops counting before its successor
- * starts. */
+/* Returns true if a migration is replacing this server's replica, and none of the desired peers is a learner
+ * any more. The servers report their usage at different moments, so a replica must stop counting toward the
+ * account's usage before its successor starts. */
 static bool is_replaced(const struct asset_group *g, slice self)
 {
     const struct codec_json_strings *next = &g->desired.peers;
@@ -164,7 +168,8 @@ static bool is_replaced(const struct asset_group *g, slice self)
     return replaced;
 }
 
-/* A move appends its new servers to the peers. */
+/* Returns true if this server's replica is surplus during a migration. A move appends its new servers to the
+ * peers, so the first num_replicas peers are the original ones. */
 static bool is_extra(const struct stream_assignment *s, slice self)
 {
     for (size_t i = 0; i < s->group.peers.count && (int64_t)i < s->config.num_replicas; i++) {
@@ -174,7 +179,8 @@ static bool is_extra(const struct stream_assignment *s, slice self)
     return s->group.has_desired;
 }
 
-/* `fresh`: the assignment was committed just now. Returns false on allocation failure, like the next two. */
+/* Fills in the goal for a stream. `fresh` says that the assignment was committed just now. Returns false on
+ * allocation failure, as do the other functions that describe a goal. */
 static bool describe_stream(const struct js_clustered *c, struct js_goal *g, const struct meta_change *m,
                             bool fresh)
 {
@@ -188,8 +194,10 @@ static bool describe_stream(const struct js_clustered *c, struct js_goal *g, con
         r->sync = arena_copy(g->own.arena, s->sync);
         r->awaits_consumers = !fresh && s->config.retention != RETENTION_LIMITS;
         r->awaits_copy = js_holder_awaits_copy(c, s, r->group.fresh);
-        g->founds = g->founds && !js_holder_has_left_group(c, s); /* A backup's receiver founds it once. */
-        /* It may begin again; see raft/rollback.c. */
+        /* The server that has received a backup founds the group only once. */
+        g->founds = g->founds && !js_holder_has_left_group(c, s);
+        /* A stream that was on another volume may begin again empty, so this server must not start in term 1
+         * (raft/rollback.c). */
         if (g->founds && js_stored_find_mark(c, s, MARK_AWAY) != COPY_NO)
             r->group.preferred = false;
         const struct copy_evidence evidence = js_copy_of_assignment(c, m->account, s);
@@ -208,8 +216,9 @@ static bool describe_consumer(const struct js_clustered *c, struct js_goal *g, c
 {
     const struct consumer_assignment *k = m->consumer;
     g->revocable = !g->shared && fresh && m->member && m->old_consumer == NULL && !k->predates_start;
-    /* A restored memory stream may have lost its messages since, and a memory consumer its state. If not,
-     * a peer has that state. */
+    /* The assignment's initial state is not used if it may be outdated: a restored memory stream may have
+     * lost its messages since, and a memory consumer its state. If nothing was lost, a peer has that
+     * state. */
     bool moves_now =
         m->old_consumer != NULL && !slice_eq(m->old_consumer->state, k->state) && applies_live_entry(c);
     bool may_be_outdated = !moves_now && (k->recovered || k->predates_start || may_have_led(c, m));
@@ -220,7 +229,7 @@ static bool describe_consumer(const struct js_clustered *c, struct js_goal *g, c
         if (r == NULL)
             return false;
         r->state = g->state;
-        g->founds |= k->state.len > 0; /* Every replica begins with that state. */
+        g->founds |= k->state.len > 0; /* Every replica begins with the assignment's state. */
     }
     return consumer_config_copy(&g->own.consumer_config, &k->config);
 }
@@ -284,7 +293,7 @@ static void drop_client(struct js_goal *g)
     g->client = NULL;
 }
 
-/* The meta leader replies to the client, and takes a new creation back. */
+/* Reports the failed goal to the meta leader, which replies to the client and revokes a new creation. */
 static void report_failure(struct js_clustered *c, slice account, const struct js_goal *g)
 {
     enum js_task_kind create = g->consumer.len > 0 ? JS_CONSUMER_CREATE : JS_STREAM_CREATE;
@@ -297,8 +306,8 @@ static void report_failure(struct js_clustered *c, slice account, const struct j
     js_clustered_failed(c, &t, &g->failure);
 }
 
-/* The table keeps whatever is not revocable, so this server tries again. Memory is short only for a moment,
- * and an error would then be wrong. */
+/* Handles a goal that could not run. An assignment that is not revocable stays in the table, so this server
+ * tries again. The client gets no error for an allocation failure, which is temporary. */
 static void run_failed(struct js_clustered *c, struct js_goal *g)
 {
     slice account = g->account->account->name;
@@ -312,14 +321,16 @@ static void run_failed(struct js_clustered *c, struct js_goal *g)
         report_failure(c, account, g);
     if (!g->shared || passes || absent || (g->replica != NULL && !g->led))
         drop_client(g);
-    if (!g->revocable && !absent) /* Closing the only copy in memory would lose its messages. */
+    /* The only replica of a memory stream is not closed for the retry, because that would lose its
+     * messages. */
+    if (!g->revocable && !absent)
         js_reopen_schedule(g->account, g->name, g->stream, g->replica != NULL && !only_copy);
-    else if (!absent && g->consumer.len > 0) /* The meta leader may fail before it takes the creation back. */
+    else if (!absent && g->consumer.len > 0) /* The meta leader may fail before it revokes the creation. */
         js_reopen_schedule(g->account, g->name, g->stream, false);
 }
 
-/* The leader replies to a delete, or every member if nobody leads. The delete is committed, so a member that
- * has failed does not report that it still has its own files. */
+/* Handles the end of a removal. The leader replies to a delete, or every member if there is no leader. The
+ * delete is committed, so a member that has failed reports success even if it still has its files. */
 static void removal_ended(struct js_clustered *c, struct js_goal *g)
 {
     bool of_stream = g->consumer.len == 0;
@@ -360,7 +371,8 @@ static void refuse(struct js_clustered *c, slice account, struct js_goal *g)
     g->client = NULL;
 }
 
-/* A stream that is offline is a better reason than "not found". */
+/* Replaces the failure by the reason why the stream is offline, if it is. That is more useful than "not
+ * found". */
 static void explain_absence(const struct js_clustered *c, const struct meta_change *m, struct js_failure *why)
 {
     const struct copy_evidence e = js_copy_of_assignment(c, m->account, m->stream);

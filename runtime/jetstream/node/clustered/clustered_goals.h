@@ -15,7 +15,7 @@
 /* Posts the goal for a change with META_RUN. With `again` the assignment has run before, and no client waits.
  * Returns false on allocation failure. */
 bool js_clustered_want(struct js_clustered *, const struct meta_change *, bool again);
-/* Does the same for a change that removes an asset from this server. */
+/* Like js_clustered_want, for a change that removes an asset from this server. */
 bool js_clustered_want_removal(struct js_clustered *, const struct meta_change *, enum js_removal_reason,
                                bool again);
 /* Returns a waiter (waiter.h) for the request that an assignment names, or NULL on allocation failure. */

@@ -30,7 +30,7 @@ static bool serve(void *ctx, const struct internal_msg *m)
     return true;
 }
 
-/* The meta group's subscriptions do not depend on its role. */
+/* Does nothing, because the meta group's subscriptions do not depend on its role. */
 static void changed(void *ctx)
 {
     (void)ctx;
@@ -54,12 +54,13 @@ void js_clustered_repeat(struct js_clustered *c, const struct js_released_reques
         return;
     if (!slice_starts(m.subject, SLICE_LIT("$JSC.")))
         js_clustered_request(c, &m, r->stage);
-    else if (r->stage != REQUEST_OVERDUE) /* A list has its own timeout. */
+    /* An overdue query gets no reply, because the list request behind it has its own timeout. */
+    else if (r->stage != REQUEST_OVERDUE)
         js_clustered_on_query(c, &m, slice_starts(m.subject, SLICE_LIT("$JSC.CI.")));
 }
 
 struct posted_request {
-    struct net_task post; /* first */
+    struct net_task post; /* Must be the first member. */
     struct hosted_stream *stream;
     struct held_budget budget;
     struct held_request *request;

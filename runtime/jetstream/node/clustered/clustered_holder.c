@@ -9,10 +9,11 @@
 #include "jetstream/node/control/control.h"
 #include "store/storage_edit.h"
 
-/* After $SYS.JSC. The body is the new holder, and then the account, the stream and its group, each of which
- * ends with a NUL byte. */
+/* The subject follows "$SYS.JSC.". The body is the new holder's ID, and then the names of the account, the
+ * stream and its group, each of which ends with a NUL byte. */
 #define CLAIM "STREAM.HOLDER"
-/* The body is described in announcements.h. It has groups in place of streams, whose names can be reused. */
+/* The body is described in announcements.h. It names Raft groups instead of streams, because stream names can
+ * be reused. */
 #define AWAY "STREAM.AWAY"
 
 #define SOON   (NS_PER_SECOND / 4)
@@ -20,7 +21,8 @@
 
 /* ---- this server as a holder ---- */
 
-/* The Go server deletes the volume's ID, but leaves this copy of it. */
+/* Writes the path of holder.id, a second file with the volume's ID. The Go server deletes the original, but
+ * leaves this file. */
 static bool path_of_id(const struct js_clustered *c, char path[DISK_PATH_MAX])
 {
     return root_path(&c->node->root, path, "%.*s/_js_/_meta_/holder.id",
@@ -45,7 +47,7 @@ void js_holder_free(struct js_clustered *c)
     announcements_free(&c->holder->away);
 }
 
-/* The group's name tells the stream from a later one of its name. */
+/* The key is the Raft group's name, which distinguishes the stream from a later one of the same name. */
 bool js_holder_accepts_loss(const struct js_clustered *c, const struct stream_assignment *s)
 {
     return c->is_loss_confirmed || names_get(&c->holder->given_up, s->group.name) != NULL;
@@ -159,8 +161,9 @@ void js_holder_report(void *clustered)
     buf_free(&away);
 }
 
-/* A server claims a stream only after it has applied the end of the move. If it was a learner in its last
- * assignment, then its disk has gone back to a time when it was still fetching the messages. */
+/* Returns true if this disk was restored to a time when the server was still fetching the stream's messages.
+ * That shows in a claim that directly follows an assignment as a learner, because a server claims a stream
+ * only after it has applied the end of the move. */
 static bool has_skipped_its_fetch(const struct js_clustered *c, const struct meta_change *m)
 {
     return js_holder_of(c, m->stream) >= COPY_HOLDER_THIS_VOLUME && m->old_stream != NULL &&
@@ -177,7 +180,8 @@ bool js_holder_has_left_group(const struct js_clustered *c, const struct stream_
            root_lacks(&c->node->root, dir);
 }
 
-/* After a rollback, a stream can return to a server that has moved or deleted it in the lost history. */
+/* Returns true if a rollback of the meta group assigns a stream to this server again, which it had moved away
+ * or deleted in the lost history. */
 static bool has_given_it_up(const struct js_clustered *c, const struct meta_change *m)
 {
     const struct js_node *n = c->node;

@@ -14,17 +14,19 @@
 struct clustered_holder {
     char id[GROUP_HOLDER_LEN + 1]; /* this server and its volume, as in asset_group.holder */
     struct announcements away;
-    struct names given_up;  /* the groups of js_holder_confirm_loss; each value is the allocated name */
-    struct net_timer timer; /* is armed only after the table has been current */
+    /* The Raft group names of the streams whose loss js_holder_confirm_loss has confirmed. Each value is the
+     * allocated name. */
+    struct names given_up;
+    struct net_timer timer; /* Repeats js_holder_report. It is armed only after the table has been current. */
 };
 
 /* Reads this server's ID as a holder. Call it before the meta group starts. Returns 0 or -errno. */
 int js_holder_open(struct js_clustered *);
-/* [after the loops have ended] */
+/* [after the loops have ended] Frees the holder's state. */
 void js_holder_free(struct js_clustered *);
 /* Confirms the loss of the stream's data until the process ends. Returns false on allocation failure. */
 bool js_holder_confirm_loss(struct js_clustered *, const struct stream_assignment *);
-/* Returns whether that call or `empty-volume=` has confirmed the loss. */
+/* Returns whether js_holder_confirm_loss or `empty-volume=` has confirmed the loss of the stream's data. */
 bool js_holder_accepts_loss(const struct js_clustered *, const struct stream_assignment *);
 /* Returns where the assignment says that the only copy is, whether or not its loss is confirmed. */
 enum copy_holder js_holder_of(const struct js_clustered *, const struct stream_assignment *);
@@ -36,10 +38,11 @@ void js_holder_note_open(const struct js_clustered *, slice account, slice strea
  * current.
  */
 void js_holder_report(void *clustered);
-/* Returns whether a rollback has just returned this server to a group whose log it has deleted. Its copy has
- * gone on without that log, so Raft could not notice that it differs. */
+/* Returns whether a rollback of the meta group has just returned this server to a Raft group whose log it has
+ * deleted. Its stream has continued without that log, so Raft could not notice that it differs. */
 bool js_holder_has_left_group(const struct js_clustered *, const struct stream_assignment *);
-/* Returns whether an empty replica must not lead. `is_new`: this server has never been in the group. */
+/* Returns whether this server's replica must not lead while it is empty, because the stream's data is on
+ * another server or volume. `is_new` says that this server has never been in the group. */
 bool js_holder_awaits_copy(const struct js_clustered *, const struct stream_assignment *, bool is_new);
 /* Returns whether the server of the stream's only copy has recently announced that it lacks that copy. */
 bool js_holder_has_announced(const struct js_clustered *, const struct asset_stream *);

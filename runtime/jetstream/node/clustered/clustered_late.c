@@ -8,17 +8,22 @@
 
 #include <inttypes.h>
 
-#define AGAIN        (250 * NS_PER_MS)
-#define TIMEOUT      (4 * NS_PER_SECOND) /* clients usually wait five seconds */
-#define TOKEN_PREFIX "pending-"          /* longer than the other tokens of the inbox */
+#define AGAIN   (250 * NS_PER_MS)
+#define TIMEOUT (4 * NS_PER_SECOND) /* clients usually wait five seconds */
+/* The prefix makes these tokens longer than the inbox's other tokens. */
+#define TOKEN_PREFIX "pending-"
 
-enum { QUERIES_AT_ONCE = 1024 /* for one origin; well below what its queue of system requests takes */ };
+enum {
+    QUERIES_AT_ONCE = 1024 /* The most open queries to one origin, which is well below the capacity of its
+                              queue of system requests. */
+};
 
 enum verdict { UNKNOWN, SERVE, DROP };
 
 struct late_request {
-    struct held_request held; /* first */
-    struct pending query; /* in clustered_late.queries while it has no reply; its origin has the timeout */
+    struct held_request held; /* Must be the first member. */
+    /* The entry in clustered_late.queries while the query has no reply. The timeout is kept in the origin. */
+    struct pending query;
     struct late_origin *origin;
     enum verdict verdict;
     int64_t asked_at; /* when the first query was sent; 0: none was */
@@ -33,8 +38,9 @@ struct late_origin {
     int64_t fresh_from, sent_after;
     struct held_queue requests;
     struct late_request *unasked;
-    size_t asked;      /* requests before `unasked` */
-    int64_t heard_at;  /* the last reply, or when the queue last was empty */
+    size_t asked; /* The number of requests in the queue before `unasked`. */
+    /* The time of the origin's last reply, or at which the queue last stopped being empty. */
+    int64_t heard_at;
     int64_t statsz_at; /* when the servers were last asked for their STATSZ events */
     struct net_timer timer;
 };
@@ -119,16 +125,17 @@ static void drop_all(struct late_origin *o)
     release(o);
 }
 
-/* After a timeout the delayed copies have had time to arrive. Later requests pass, so that an origin which
- * the queries cannot reach does not lose all its requests. */
+/* Repeats the open queries, or drops the held requests after TIMEOUT without a reply. By then any delayed
+ * requests have had time to arrive. So later requests pass unchecked, and an origin that the queries cannot
+ * reach does not lose all its requests. */
 static void on_timer(void *ctx)
 {
     struct late_origin *o = ctx;
     const struct js_node *n = o->clustered->node;
     int64_t now = n->api_loop->now;
     if (now - o->heard_at < TIMEOUT) {
-        if (now - o->heard_at >= AGAIN &&
-            o->statsz_at < o->heard_at) { /* a restarted origin has another server id */
+        /* The origin may have restarted with another server ID, which its STATSZ event reveals. */
+        if (now - o->heard_at >= AGAIN && o->statsz_at < o->heard_at) {
             o->statsz_at = now;
             js_clustered_publish(o->clustered, SLICE_LIT("$SYS.REQ.SERVER.PING.STATSZ"), SLICE_EMPTY,
                                  SLICE_EMPTY);

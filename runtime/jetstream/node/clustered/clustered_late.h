@@ -15,11 +15,11 @@
 
 #include "jetstream/node/clustered/clustered.h"
 
-/* `queries` has only requests that an origin holds. */
+/* The state of the checks. `queries` contains only requests that are in an origin's queue. */
 struct clustered_late {
     struct names origins; /* the servers whose requests were checked, by peer ID */
     struct table queries; /* held requests, by the token of their query */
-    uint64_t serial;      /* of the last query; it starts at random */
+    uint64_t serial;      /* The number of the last query. It starts at a random value. */
     struct held_budget budget;
 };
 

@@ -3,7 +3,8 @@
 #include "jetstream/assignments/group_builder.h"
 #include "jetstream/node/clustered/clustered_api.h"
 
-/* These follow $SYS.JSC. The body is a server's ID, so that a notice ends with its process. */
+/* These subjects follow "$SYS.JSC.". The body is the ID of a server process, so that a notice no longer
+ * applies after a restart. */
 #define LEAVING   "SERVER.LEAVING"
 #define EVACUATED "SERVER.EVACUATED"
 
@@ -61,7 +62,8 @@ static void repeat_notice(void *ctx)
     js_node_arm(c->node, &c->leaving->timer, moves ? REPEAT : NS_PER_SECOND, repeat_notice, c);
 }
 
-/* The first check waits for what the meta leader has placed before it had the notice. */
+/* The first check for consumers to move is delayed, so that it sees those which the meta leader placed here
+ * before it got the notice. */
 void js_leaving_begin(struct js_clustered *c)
 {
     JS_ASSERT_API_LOOP(c->node);

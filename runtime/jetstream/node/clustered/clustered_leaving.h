@@ -9,14 +9,17 @@
 
 struct clustered_leaving {
     struct net_timer timer;
-    atomic_bool moves_consumers; /* [any] The server should not stop yet. */
+    /* Set while ephemeral consumers are moving away, so that the server should not stop yet. Any thread may
+     * read it. */
+    atomic_bool moves_consumers;
 };
 
 /* Announces that this server leaves, and hands the meta group over. */
 void js_leaving_begin(struct js_clustered *);
 /* Announces that the server, which may be NULL, is evacuated. */
 void js_leaving_note_evacuation(struct js_clustered *, const struct js_peer *);
-/* Repeats that for this server, because the meta leader may have started since. */
+/* Repeats the announcement if this server is evacuated, because the new meta leader may have started after
+ * the evacuation was announced. */
 void js_leaving_on_new_leader(struct js_clustered *);
 /* Handles a message on $SYS.JSC.<what>. Returns false if it is none of these notices. */
 bool js_leaving_receive(struct js_clustered *, slice what, slice body);

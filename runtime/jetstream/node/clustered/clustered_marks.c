@@ -12,7 +12,7 @@
 
 /* The marks of one shard. One is in flight at a time. */
 struct shard_marks {
-    struct net_task post; /* first */
+    struct net_task post; /* Must be the first member. */
     struct js_shard *shard;
     struct js_mark sent;
     bool in_flight;
@@ -20,12 +20,13 @@ struct shard_marks {
 };
 
 struct clustered_marks {
-    struct net_task flush; /* first */
+    struct net_task flush; /* Must be the first member. */
     struct js_clustered *clustered;
     bool flush_queued;
-    struct js_mark reported; /* without a serial */
+    struct js_mark reported; /* The latest mark from js_marks_report. Its serial is not set. */
 
-    char token[CLUSTERED_TOKEN]; /* tells this process's barriers from all others */
+    /* A random token that distinguishes this process's barriers from all others. */
+    char token[CLUSTERED_TOKEN];
 
     uint64_t barrier_proposed, barrier_applied;
     int64_t barrier_at; /* no proposal before this time */
@@ -56,7 +57,8 @@ static void returned(struct net_task *task, struct net_loop *l)
     flush_soon(m->shard->node->clustered);
 }
 
-/* [the shard's loop] */
+/* [the shard's loop] Installs the mark, wakes the streams that watch it, and returns the task to the API
+ * loop. */
 static void receive(struct net_task *task, struct net_loop *l)
 {
     struct shard_marks *m = (struct shard_marks *)task;
@@ -68,7 +70,8 @@ static void receive(struct net_task *task, struct net_loop *l)
     net_post(m->shard->node->api_loop, task);
 }
 
-/* It is a task of its own, so it never runs between the goals of one change. */
+/* Posts a new mark to each shard that needs one. This runs as a task of its own, so that a mark never falls
+ * between the goals of one change. */
 static void flush(struct net_task *task, struct net_loop *l)
 {
     struct clustered_marks *all = (struct clustered_marks *)task;
@@ -136,7 +139,7 @@ void js_marks_propose_barrier(struct js_clustered *c)
         js_shard_token(c->node->api_shard, m->token, CLUSTERED_TOKEN);
     m->barrier_at = c->node->api_loop->now + BARRIER_APART;
     m->barrier_proposed = atomic_load(&c->node->member.barriers);
-    if (c->lead != NULL) /* The stream repeats a request that fails. */
+    if (c->lead != NULL) /* If the proposal fails, the stream requests a barrier again. */
         (void)raft_group_propose(js_cluster_meta(c->node->cluster), barrier_entry(m, entry));
     else
         js_clustered_publish(c, SLICE_LIT("$NRG.P._meta_"), SLICE_EMPTY, barrier_entry(m, entry));

@@ -1,10 +1,11 @@
-/* clustered_marks.h: tells the streams how far their goals reach into the meta group's log.
+/* clustered_marks.h: tells each stream up to which index of the meta group's log it has received its goals
+ * (control/goal.h).
  *
  * A *mark* follows the goals into each shard's inbox. A stream that has worked off its tasks after a mark has
  * the configuration and the consumers of that mark's index.
  *
  * A *barrier* is an entry of the meta group without an effect. When this server has applied its own, it has
- * everything that was committed before it asked.
+ * everything that was committed before it proposed that barrier.
  *
  * Owner thread: the API loop, unless a comment names another. */
 #ifndef JETSTREAM_NODE_CLUSTERED_MARKS_H

@@ -13,7 +13,7 @@
 #define SNAPSHOT_EACH (60 * NS_PER_SECOND)
 #define RETRY         (15 * NS_PER_SECOND)
 #define REBUILD_CHECK (50 * NS_PER_MS)
-#define RECOVER       NS_PER_SECOND /* after an allocation failure */
+#define RECOVER       NS_PER_SECOND /* The delay before `recover` runs after an allocation failure. */
 
 const struct meta_engine *js_clustered_table(const struct js_clustered *c)
 {
@@ -38,7 +38,8 @@ static void save_table(struct js_clustered *c, enum save_mode mode)
         return;
     int64_t began = env_mono_ns(l->env);
     js_deleted_save(c);
-    /* A start derives a mark that is not on the disk from the log again. */
+    /* No snapshot is taken while a stream mark is not durable, because a restart must then derive that mark
+     * from the log again. */
     if (!stream_marks_at_risk(c->node->stream_marks) && meta_engine_save(c->table, &block, &len)) {
         slice state = slice_make(block, len);
         rc = mode == SAVE_IN_BACKGROUND ? raft_node_snapshot_soon(raft_group_node(g), state)
@@ -47,7 +48,8 @@ static void save_table(struct js_clustered *c, enum save_mode mode)
     }
     if (rc == RAFT_OK)
         js_cluster_note_snapshot(c->node->cluster, env_mono_ns(l->env) - began);
-    bool ok = rc == RAFT_OK || rc == RAFT_NO_SNAPSHOT; /* nothing is new */
+    /* RAFT_NO_SNAPSHOT means that no entry is new since the last snapshot. */
+    bool ok = rc == RAFT_OK || rc == RAFT_NO_SNAPSHOT;
     /* The storage does not report a failed save, so the next period looks again. */
     if (rc == RAFT_NO_SNAPSHOT || (rc == RAFT_OK && mode != SAVE_IN_BACKGROUND))
         c->log->entries = 0;
@@ -107,7 +109,8 @@ static bool propose(void *ctx, slice entry)
     return queued;
 }
 
-/* The servers that streams may be placed on; those that were not met before, too. */
+/* Records the online servers on which streams may be placed, and adds to `joined` those that the previous
+ * call did not record. */
 static void meet(struct js_clustered *c, struct peer_set *joined)
 {
     const struct js_peers *peers = js_cluster_peers(c->node->cluster);
@@ -189,7 +192,7 @@ static void follow(struct js_clustered *c)
 
 /* A note that is handled in a later turn, because the group's callbacks must not call the group. */
 struct queued_note {
-    struct net_task post; /* first */
+    struct net_task post; /* Must be the first member. */
     struct js_clustered *clustered;
     enum raft_note note;
     raft_id peer;
@@ -224,7 +227,8 @@ static void run_note(struct net_task *t, struct net_loop *l)
     free(n);
 }
 
-/* Returns false on allocation failure. `recover` makes up for all notes but RAFT_NOTE_REMOVED. */
+/* Queues a Raft note for a later turn. Returns false on allocation failure; `recover` then makes up for every
+ * lost note except RAFT_NOTE_REMOVED. */
 static bool later(struct js_clustered *c, enum raft_note note, raft_id peer)
 {
     struct queued_note *n = malloc(sizeof(*n));
@@ -280,7 +284,8 @@ static void recover(void *ctx)
     later(c, RAFT_NOTE_LEADER, 0);
 }
 
-/* No snapshot is saved after a failure, so this and `recover` use the snapshot's timer. */
+/* Gives up the meta leadership after a failure. Becomes an observer if the table is damaged, and otherwise
+ * schedules `recover`. No snapshot is saved after a failure, so both functions use the snapshot's timer. */
 static void resign(void *ctx)
 {
     struct js_clustered *c = ctx;
@@ -295,7 +300,8 @@ static void resign(void *ctx)
         js_node_arm(c->node, &c->log->snapshot, RECOVER, recover, c);
 }
 
-/* This server's table, or what it runs, now differs from the log. */
+/* Logs that this server's table, or the assets that it runs, now differ from the meta log, and schedules a
+ * step-down. */
 static void fail(struct js_clustered *c, const char *why)
 {
     if (c->ended)
@@ -331,16 +337,18 @@ bool js_clustered_has_all_commits(const struct js_clustered *c)
 
 static void caught_up(struct js_clustered *c)
 {
-    if (!c->failed && !meta_engine_settle(c->table)) /* Otherwise `recover` does that. */
+    /* After an earlier failure, `recover` settles the table instead. */
+    if (!c->failed && !meta_engine_settle(c->table))
         js_clustered_out_of_memory(c);
     c->settled = true;
     c->staging = false;
     publish_index(c);
     later(c, RAFT_NOTE_CAUGHT_UP, 0);
-    later(c, RAFT_NOTE_LEADER, 0); /* It may have been elected meanwhile. */
+    later(c, RAFT_NOTE_LEADER, 0); /* This server may have been elected during the catch-up. */
 }
 
-/* Replaces the table as a snapshot does, so that no stream sees the history in between. */
+/* Once the log has been fetched again, replaces the table with the rebuilt table in one step, as a snapshot
+ * does, so that no stream sees the intermediate history. Until then it rearms its timer. */
 static void end_rebuild(void *ctx)
 {
     struct js_clustered *c = ctx;
@@ -358,7 +366,8 @@ static void end_rebuild(void *ctx)
         js_node_arm(c->node, &c->log->rebuild, REBUILD_CHECK, end_rebuild, c);
         return;
     }
-    caught_up(c); /* The verdicts on copies still see `rebuilt`. */
+    /* This comes before the free, because the verdicts on stored replicas still read `rebuilt`. */
+    caught_up(c);
     meta_engine_free(c->rebuilt);
     c->rebuilt = NULL;
 }
@@ -401,7 +410,8 @@ static bool apply_entry(struct js_clustered *c, const struct raft_entry *e, stru
     return true;
 }
 
-/* Ends the application of c->applied. After an allocation failure Raft hands that index up again. */
+/* Finishes applying the log index c->applied. After an allocation failure it refuses the index, and Raft
+ * delivers it again. */
 static void end_index(struct js_clustered *c, bool complete, const struct js_failure *why)
 {
     struct raft_group *g = js_cluster_meta(c->node->cluster);
@@ -424,7 +434,8 @@ static void on_apply(void *ctx, uint64_t index, uint64_t term, const struct raft
     if (c->ended)
         return;
     const struct raft *raft = raft_node_raft(raft_group_node(js_cluster_meta(c->node->cluster)));
-    c->log->entries_are_new |= raft_entry_is_new(raft, term, index); /* A member that reopens forgets that. */
+    /* The flag is kept here, because a Raft member that reopens forgets which entries are new. */
+    c->log->entries_are_new |= raft_entry_is_new(raft, term, index);
     meta_engine_old_entries(c->table, !c->log->entries_are_new);
     c->applied = index;
     if (index != c->log->refused_index)
@@ -468,7 +479,8 @@ static void on_note(void *ctx, const struct raft_effect *note)
         if (c->log->leaderless == 0)
             c->log->leaderless = c->node->api_loop->now;
         break;
-    case RAFT_NOTE_LOST_QUORUM: /* nor did anybody a while ago */
+    /* The group has had no working leader for a while already, so the time is backdated. */
+    case RAFT_NOTE_LOST_QUORUM:
         if (c->log->leaderless == 0)
             c->log->leaderless = c->node->api_loop->now - HOSTED_LEADERLESS_NS - 1;
         break;
@@ -498,7 +510,8 @@ static void on_refused(void *ctx, slice data, enum raft_rc why)
     if (c->ended)
         return;
     follow(c);
-    later(c, RAFT_NOTE_LEADER, 0); /* if we lead still, or again */
+    /* Rebuilds the leader's state if this server still leads, or leads again. */
+    later(c, RAFT_NOTE_LEADER, 0);
 }
 
 static int64_t oldest_stream(void *ctx)
@@ -511,7 +524,8 @@ static int64_t oldest_stream(void *ctx)
     return oldest;
 }
 
-/* The other members forget this server's former volume after that, so its marks must be durable. */
+/* Returns whether this server has compared its stored streams with a current table. The other members then
+ * forget this server's former volume, so the stream marks must be durable too. */
 static bool has_compared(void *ctx)
 {
     const struct js_clustered *c = ctx;

@@ -11,17 +11,20 @@
 
 /* The progress of the meta group's log. `lost_goal` implies js_clustered.failed. */
 struct clustered_meta {
-    bool lost_goal;         /* see js_clustered_lost_goal */
-    bool entries_are_new;   /* This server cannot have applied them before its start. */
-    uint64_t refused_index; /* the last one that Raft has to hand up again */
-    size_t next_entry;      /* within the index that is being applied */
-    uint64_t entries;       /* applied since the last snapshot */
+    bool lost_goal; /* see js_clustered_lost_goal */
+    /* The entries that are being applied cannot have been applied before this server's start. */
+    bool entries_are_new;
+    uint64_t refused_index; /* The last log index that was refused, and that Raft has to deliver again. */
+    size_t next_entry;      /* The next entry within the log index that is being applied. */
+    uint64_t entries;       /* The number of entries that were applied since the last snapshot. */
     int64_t leaderless;     /* since when (monotonic) the meta group has no leader; 0: it has one */
     struct net_timer rebuild, snapshot;
 
     /* These count only while js_clustered.lead is set. */
-    int64_t led_since;                               /* monotonic */
-    uint64_t proposed, committed;                    /* counts of the entries that this server has proposed */
+    /* The monotonic time at which this server became the meta leader. */
+    int64_t led_since;
+    /* The numbers of entries that this server has proposed, and of those that are committed. */
+    uint64_t proposed, committed;
     struct placement_member members[RAFT_PEERS_MAX]; /* the input of placement */
     raft_id met[PEER_SET_MAX];                       /* the servers that were last available for placement */
     size_t met_count;
@@ -38,7 +41,8 @@ void js_clustered_close_table(struct js_clustered *);
  * fails the health check, and neither leads the meta group nor saves a snapshot of it. Any callback may call
  * this. */
 void js_clustered_out_of_memory(struct js_clustered *);
-/* Does the same for a goal that the table will not report again. The retry then runs all assignments. */
+/* Like js_clustered_out_of_memory, for a goal that the table will not report again. The retry then runs all
+ * assignments. */
 void js_clustered_lost_goal(struct js_clustered *);
 /* On the meta leader, gives groups that lack peers the servers that have become available since the last
  * call. Call it periodically. */

@@ -92,7 +92,8 @@ static bool answer_gone(struct js_clustered *c, struct js_task *t)
     return true;
 }
 
-/* A query is repeated, because it may come before its asset exists or has a leader. */
+/* Sends an info query, and repeats it with a growing delay, because it may arrive before its asset exists or
+ * has a leader. */
 static void send_info_query(void *ctx)
 {
     struct clustered_query *q = ctx;
@@ -136,9 +137,10 @@ void js_clustered_drop_queries(struct js_clustered *c)
         (void)js_clustered_query_free(q); /* The API frees the tasks when it ends. */
 }
 
-/* ---- the other side ---- */
+/* ---- serving the queries of other servers ---- */
 
-/* "$JSC.SI.ACCOUNT.STREAM", "$JSC.CI.ACCOUNT.STREAM.CONSUMER". Account names may have dots. */
+/* Splits "$JSC.SI.ACCOUNT.STREAM" or "$JSC.CI.ACCOUNT.STREAM.CONSUMER" into its names. It works from the end,
+ * because account names may have dots. Returns false if a name is missing. */
 static bool split(slice subject, bool consumer, slice part[3])
 {
     slice rest = slice_from(subject, sizeof("$JSC.SI.") - 1);

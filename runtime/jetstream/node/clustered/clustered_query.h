@@ -12,16 +12,17 @@
 
 /* A task that waits for the replies of other servers. */
 struct clustered_query {
-    struct pending pending; /* in js_clustered.queries, by its token */
+    struct pending pending; /* The entry in js_clustered.queries, keyed by `token`. */
     struct js_clustered *clustered;
     struct js_task *task;
     char token[CLUSTERED_TOKEN];
-    int64_t waited;                      /* by an info query, when its timer fires */
-    struct js_saved_consumer *consumers; /* of a backup */
-    size_t missing;                      /* those whose leaders have not replied */
+    /* The total ns that an info query will have waited when its timer fires. */
+    int64_t waited;
+    struct js_saved_consumer *consumers; /* The consumers that a backup collects. */
+    size_t missing;                      /* The number of those consumers whose leaders have not replied. */
 };
-/* Returns a query with a new token, which goes to `timeout` after four seconds. On allocation failure it
- * completes the task with an error and returns NULL. */
+/* Returns a query with a new token. The `timeout` callback is called with the query after four seconds. On
+ * allocation failure it completes the task with an error and returns NULL. */
 struct clustered_query *js_clustered_query_new(struct js_clustered *, struct js_task *,
                                                void (*timeout)(void *));
 /* Frees the query and its consumers. Returns its task, which is not completed. */

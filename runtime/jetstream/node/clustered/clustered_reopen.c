@@ -13,16 +13,17 @@
 
 #define DELAY_FIRST NS_PER_SECOND
 #define DELAY_MOST  (30 * NS_PER_SECOND)
-#define FORGET      (4 * DELAY_MOST) /* without another failure */
+#define FORGET      (4 * DELAY_MOST) /* The backoff is reset after this long without another failure. */
 
 struct clustered_reopen {
     struct clustered_reopen *next;
     struct js_account *account;
     struct net_timer timer;
     int64_t delay;
-    bool due;             /* the timer leads to a try; else to the end of this record */
-    bool closes;          /* the try closes the stream first */
-    struct js_args reset; /* one that could not begin; its identity is NULL if there is none */
+    /* If true, the timer starts an attempt to reopen. If false, it frees this record. */
+    bool due;
+    bool closes;          /* The attempt closes the stream first. */
+    struct js_args reset; /* The arguments of a postponed reset. Their `identity` is NULL if there is none. */
     char stream[JS_NAME_MAX + 1];
 };
 
@@ -42,7 +43,7 @@ static void drop(struct js_clustered *c, struct clustered_reopen **at)
     free(r);
 }
 
-/* ---- one try ---- */
+/* ---- one attempt to reopen ---- */
 
 /* Returns the stream's assignment if this server is to run it, and `h` is still its hosted stream. */
 static const struct asset_stream *assignment_of(const struct js_account *a, slice name,
@@ -93,7 +94,9 @@ static bool restart(struct js_account *a, const struct asset_stream *s, enum js_
 
 static struct clustered_reopen *schedule(struct js_account *, slice stream, bool closes, bool failed_again);
 
-/* The number is the reason for removing the files. A stream without a Raft group has the only copy by now. */
+/* Removes the replica's files and runs it again, or schedules that for later. `why->number` is the
+ * js_removal_reason. A stream that no longer has a Raft group is left alone, because its files are the only
+ * replica. */
 static void reset(struct js_account *a, slice stream, const struct js_args *why)
 {
     const struct asset_stream *s = assignment_of(a, stream, why->identity);
@@ -105,7 +108,8 @@ static void reset(struct js_account *a, slice stream, const struct js_args *why)
         r->reset = (struct js_args){.number = why->number, .identity = why->identity};
 }
 
-/* The number says whether the stream may be closed. Its log has what was not saved. */
+/* Handles the result of `probe`: restarts the replica if `writable->number` is not 0, and otherwise schedules
+ * another attempt. The Raft log holds whatever the store has not saved. */
 static void probed(struct js_account *a, slice name, const struct js_args *writable)
 {
     const struct asset_stream *s = assignment_of(a, name, writable->identity);
@@ -119,8 +123,8 @@ static void probed(struct js_account *a, slice name, const struct js_args *writa
         schedule(a, name, group_has_log(&s->now->group), false);
 }
 
-/* [stream's loop] A store whose write has failed retries in store_maintain. It is only closed when all that
- * it holds is durable. */
+/* [stream's loop] Checks whether the stream may be closed, which requires that all its data is durable, and
+ * reports the result to the API loop. A store whose write has failed retries in store_maintain. */
 static void probe(struct hosted_stream *h, const struct js_args *none)
 {
     BLOCKING_EXEMPT(SYNC_FOR_REPAIR);

@@ -8,12 +8,12 @@
 
 #include "jetstream/node/clustered/clustered.h"
 
-/* Schedules a try, unless `h`, which may be freed, has ended. With `closes` the try waits until the replica
- * can write, and closes it first. */
+/* Schedules an attempt to reopen the stream, unless `h` has ended. `h` may already be freed. With `closes`,
+ * the attempt waits until the replica can write, and closes the replica first. */
 void js_reopen_schedule(struct js_account *, slice stream, const struct hosted_stream *h, bool closes);
 /* Handles JS_EVENT_DIVERGED: removes the replica's files, and runs it again. */
 void js_reopen_reset(const struct js_report *);
-/* Cancel the tries of a stream that leaves this server, or all tries. */
+/* These cancel the scheduled reopening of a stream that leaves this server, or of all streams. */
 void js_reopen_cancel(struct js_clustered *, slice account, slice stream);
 void js_reopen_end(struct js_clustered *);
 

@@ -19,7 +19,8 @@ static bool amend_failure(const struct js_clustered *c, const struct js_task *t,
     return v.action == COPY_OFFLINE || s->now->group.peers.count <= 1;
 }
 
-/* An info needs the catalog, which is out of date while a change of the table has failed. */
+/* Replies for a waiter that holds a clone of its task. No info is sent while a change of the table has
+ * failed, because an info needs the catalog, which is then out of date. */
 static void reply_to_copy(const struct js_clustered *c, const struct js_waiter *w)
 {
     struct js_node *n = c->node;

@@ -8,7 +8,7 @@
 
 /* Sends the reply with the result of a local or copied waiter, and frees the waiter. */
 void js_clustered_complete(struct js_clustered *, struct js_waiter *);
-/* Runs a task on this server's copy of its stream; see js_task_start. */
+/* Runs a task on this server's replica of its stream; see js_task_start. */
 void js_clustered_start_task(struct js_clustered *, struct js_task *, const struct js_task_extras *);
 
 #endif

@@ -27,7 +27,7 @@ struct clustered_restored_consumer {
     uint8_t bytes[];
 };
 
-/* ---- until they are known ---- */
+/* ---- requesting the restored consumers ---- */
 
 static void drop(struct clustered_restored_consumer **at)
 {
@@ -163,8 +163,8 @@ static struct clustered_restored_consumer **entry(struct js_clustered *c, slice 
     return at;
 }
 
-/* Has the meta leader answer the client as a standalone server would, and remembers to delete the consumer.
- */
+/* Refuses a consumer that a client created during the restore. The meta leader replies "stream not found", as
+ * a standalone server would. The consumer is recorded for deletion. */
 static void refuse(struct js_clustered *c, slice account, const struct stream_assignment *s,
                    const struct consumer_assignment *k)
 {
@@ -200,7 +200,9 @@ bool js_clustered_restore_intercepts(struct js_clustered *c, const struct meta_c
         ask(c);
         return true;
     }
-    if (refused) { /* This server never ran it, and any files of that name are the backup's. */
+    /* This server never ran the refused consumer, and any files of that name belong to the backup's
+     * consumer. */
+    if (refused) {
         ask(c);
         return true;
     }
@@ -391,7 +393,8 @@ void js_clustered_restore_failed(struct js_account *a, slice stream, int64_t cre
 
 /* ---- assignments that wait for their name ---- */
 
-/* `former` has the stream's name, and the creation time of the one that has left. */
+/* Runs the assignment that has waited for a stream name to become free. `former->name` is the name, and
+ * `former->number` the creation time of the stream that has left. */
 static void run_awaited(struct js_account *a, slice none, const struct js_args *former)
 {
     struct js_clustered *c = a->node->clustered;

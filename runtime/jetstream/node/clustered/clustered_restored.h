@@ -16,18 +16,18 @@
 #include "jetstream/node/requests/requests.h"
 
 struct clustered_restored {
-    struct clustered_restored_consumer *consumers; /* those that the table lacks */
+    struct clustered_restored_consumer *consumers; /* The list of restored consumers that the table lacks. */
     struct net_timer timer;
 };
 
-/* The subject on which the meta leader receives those requests. */
+/* The subject on which the meta leader receives requests to assign a restored consumer. */
 #define CLUSTERED_CREATE_CONSUMER "$SYS.JSC.CONSUMER.ASSIGNMENT.CREATE"
 
-/* Follows a restore that this server receives. */
+/* Handles each stage of a restore that runs on this server. Sets the failure to abort the restore. */
 void js_clustered_on_restore(const struct js_restore_report *, struct js_failure *);
-/* Takes every change of a consumer. Returns true if a restore refuses that consumer; the caller must then not
- * apply the change. Stops requesting a restored consumer once the table has had it, so that its deletion
- * lasts. */
+/* Must be called for every change of a consumer. Returns true if a restore refuses that consumer; the caller
+ * must then not apply the change. Stops requesting a restored consumer once it has appeared in the table, so
+ * that a later deletion is not undone. */
 bool js_clustered_restore_intercepts(struct js_clustered *, const struct meta_change *);
 /* Requests the consumers of a stored stream that an earlier process has restored, and runs the stream when
  * the table has them. */

@@ -85,7 +85,8 @@ static bool review_stored(struct js_clustered *c, const struct meta_change *m)
                             m->old_stream == NULL && m->effect == META_REMOVED ? m->stream : m->old_stream);
 }
 
-/* Such a change is committed, so an error would be a wrong reply. The meta leader usually refuses it. */
+/* Returns whether the change alters the configuration of an existing asset. Such a change is already
+ * committed, so an error reply would be wrong. The meta leader usually refuses it for an offline stream. */
 static bool changes_configuration(const struct meta_change *m)
 {
     return m->consumer != NULL
@@ -112,7 +113,7 @@ static void stay_offline(struct js_clustered *c, const struct meta_change *m, st
     enum js_task_kind change = k != NULL ? JS_CONSUMER_UPDATE : JS_STREAM_UPDATE,
                       removal = k != NULL ? JS_CONSUMER_DELETE : JS_STREAM_DELETE;
     struct js_waiter *w = js_clustered_client(c, m, runs ? change : removal);
-    if (w != NULL) { /* Otherwise the client repeats its request. */
+    if (w != NULL) { /* Without a waiter no reply is sent, and the client repeats its request. */
         js_waiter_set_result(w, runs ? &why : NULL);
         js_clustered_complete(c, w);
     }
@@ -127,7 +128,8 @@ static bool close_outdated(struct js_clustered *c, const struct meta_change *m)
     return g != NULL;
 }
 
-/* Deals with the files that have the name of the change's stream. Returns false if they stay in its way. */
+/* Reviews the stored files that have the name of the change's stream. Returns false if they remain and block
+ * that name. */
 static bool clear_name(struct js_clustered *c, const struct meta_change *m)
 {
     if (js_node_hosted(c->node, m->account, m->stream->config.name) != NULL)
@@ -158,8 +160,8 @@ static bool replace_consumer(struct js_clustered *c, const struct meta_change *m
     return js_clustered_want(c, m, again);
 }
 
-/* Carries out the verdict on the change's stream or consumer. `again` and the result are those of
- * js_clustered_want, also in the following functions. */
+/* Carries out the verdict on the change's stream or consumer. Here and in the following functions, `again`
+ * and the return value mean the same as in js_clustered_want. */
 static bool run_asset(struct js_clustered *c, const struct meta_change *m, bool again)
 {
     bool of_stream = m->consumer == NULL, runs = m->effect == META_RUN;
@@ -179,8 +181,9 @@ static bool run_asset(struct js_clustered *c, const struct meta_change *m, bool 
             return false;
         stay_offline(c, m, v);
         return true;
-    case COPY_IGNORE: /* A client needs its reply. The goal finds no stream, and its reason deletes nothing.
-                       */
+    /* The goal is posted only so that the client gets a reply. It finds no stream, and JS_REMOVAL_UNASSIGNED
+     * deletes no files. */
+    case COPY_IGNORE:
         return js_clustered_want_removal(c, m, JS_REMOVAL_UNASSIGNED, again);
     case COPY_SET_ASIDE:
     case COPY_DELETE:
@@ -206,7 +209,8 @@ bool js_clustered_lingers(const struct js_clustered *c, const struct meta_change
            (old == NULL || !asset_group_has(old, self) || group_has_log(old));
 }
 
-/* A lingering asset must run again after a restart, because the new peers may need its data. */
+/* Returns whether a lingering asset is new to this process and has files here, as after a restart. It must
+ * then run again, because the new peers may need its data. */
 static bool comes_back(const struct js_clustered *c, const struct meta_change *m)
 {
     struct js_account *a = js_account_find(c->node, m->account);
@@ -216,7 +220,8 @@ static bool comes_back(const struct js_clustered *c, const struct meta_change *m
     return a != NULL && !known && stored_created(js_stored(a), stream, consumer) == created;
 }
 
-/* [stream's loop] A lingering stream gets no goal, but may still lead when its consumers have left. */
+/* [stream's loop] Flags a lingering stream as migrating, and as an extra replica for the quota. Such a stream
+ * gets no goal, but may still lead after its consumers have left. */
 static void note_lingering(struct hosted_stream *h, const struct js_args *none)
 {
     (void)none;
@@ -245,7 +250,8 @@ static bool make_room_for_consumer(struct js_clustered *c, const struct meta_cha
     return js_delete_local_consumer(js_account_find(c->node, m->account), surplus, JS_REMOVAL_REQUESTED);
 }
 
-/* It may be repeated after a failure. */
+/* Acts on one change of the table. Returns false on allocation failure, after which the call may be
+ * repeated. */
 static bool run_change(struct js_clustered *c, const struct meta_change *m, bool again)
 {
     JS_ASSERT_API_LOOP(c->node);
@@ -320,7 +326,8 @@ static void run_with_consumers(struct js_clustered *c, const struct asset_stream
 
 void js_clustered_run_with_consumers(struct js_clustered *c, const struct asset_stream *s)
 {
-    if (s->now != NULL) /* Otherwise a catch-up has removed it, and will report that. */
+    /* `now` is NULL if a catch-up has removed the stream. The catch-up will report that. */
+    if (s->now != NULL)
         run_with_consumers(c, s, false);
 }
 
@@ -374,7 +381,6 @@ void js_clustered_run_replicas_again(struct js_clustered *c)
     }
 }
 
-/* An account that had no JetStream until now. */
 void js_clustered_account(struct js_node *n, struct js_account *a)
 {
     JS_ASSERT_API_LOOP(n);

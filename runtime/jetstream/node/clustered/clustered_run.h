@@ -22,9 +22,9 @@ void js_clustered_run_with_consumers(struct js_clustered *, const struct asset_s
  * restart. */
 void js_clustered_run_again(struct js_clustered *, const struct asset_stream *);
 void js_clustered_run_all_again(struct js_clustered *);
-/* Does the same only for the hosted streams that have a Raft group. */
+/* Posts the goals again only for the hosted streams that have a Raft group. */
 void js_clustered_run_replicas_again(struct js_clustered *);
-/* Runs the consumers without files, which have waited until the table is current. */
+/* Runs the consumers that have no files here, and so had to wait until the table was current. */
 void js_clustered_run_missing_consumers(struct js_clustered *);
 /* Acts on all assignments of an account for which JetStream has just been enabled. */
 void js_clustered_account(struct js_node *, struct js_account *);

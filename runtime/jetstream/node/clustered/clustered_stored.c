@@ -17,10 +17,11 @@
 
 struct clustered_stored {
     bool current;
-    bool reviewed;            /* review_all has ended */
+    bool reviewed;            /* The first review_all has ended. */
     bool had_log;             /* the meta group had files at the start */
     struct files_list groups; /* the Raft groups that had directories at the start */
-    struct names unnamed;     /* those of them that no assignment has named, until the table is current */
+    /* The entries of `groups` that no assignment has named. They are kept until the table is current. */
+    struct names unnamed;
     struct net_timer timer;
     struct net_timer marks_timer;  /* saves the marks after a failure */
     struct net_timer review_timer; /* repeats review_all after a stream could not be read */
@@ -87,10 +88,11 @@ bool js_stored_was_for_other_volume(const struct js_clustered *c)
     return !c->stored->reviewed && js_cluster_had_other_volume(c->node->cluster);
 }
 
-/* The other members record this volume after the review, so only the mark shows a later start what is
- * missing. A replica is marked even if it has a directory, which an interrupted start may have created, so
- * one fsync at the end of the review covers all replicas. A server that gives up a blank cluster learns of
- * its streams after the review. */
+/* Sets MARK_AWAY on a stream that was assigned here while this server ran on another volume. The other
+ * members record this volume after the review, so only the mark shows a later start which streams are
+ * missing. A replicated stream is marked even if it has a directory, which an interrupted start may have
+ * created; one fsync at the end of the review covers all of those. A server that gives up a blank cluster
+ * learns of its streams after the review. */
 static void mark_if_away(const struct js_clustered *c, const struct meta_change *m)
 {
     const struct stream_assignment *s = m->stream;
@@ -122,7 +124,8 @@ static void review_consumers(struct js_clustered *c, struct js_account *a, const
     stored_free_consumers(all);
 }
 
-/* Returns false if the directory is still in its place. */
+/* Deletes a stored stream or sets it aside, according to `why`. Returns false if the directory is still in
+ * place. */
 static bool remove_stream(struct js_clustered *c, const struct stored_copy *copy, enum js_removal_reason why)
 {
     const struct stream_assignment *old = copy->old;
@@ -180,7 +183,7 @@ bool js_stored_review(struct js_clustered *c, const struct asset_name *name,
     return v.action != COPY_WAIT;
 }
 
-/* ---- all of them ---- */
+/* ---- all stored streams ---- */
 
 static bool review_found(void *ctx, slice account, slice stream)
 {
@@ -195,15 +198,16 @@ static bool review_found(void *ctx, slice account, slice stream)
     if (stream.ptr[0] == '.' || js_restore_is_running(c->node, account, stream))
         return true;
     if (a != NULL && names_get(&a->streams, stream) != NULL) {
+        /* A stream that founds a Raft group has waited for a current table. */
         if (s != NULL && s->stopped == NULL && a->state == JS_ACCOUNT_ON &&
             group_founder(&s->now->group, slice_str(c->self)))
-            js_clustered_run_with_consumers(c, s); /* A founder has waited for the table. */
+            js_clustered_run_with_consumers(c, s);
         return true;
     }
     if (js_stored_review(c, &(struct asset_name){.account = account, .stream = stream}, NULL) && s != NULL &&
         s->stopped == NULL && js_clustered_runs_here(c, &s->now->group) && a != NULL &&
         a->state == JS_ACCOUNT_ON)
-        js_clustered_run_with_consumers(c, s); /* It has waited for this moment. */
+        js_clustered_run_with_consumers(c, s); /* The stream has waited for this review. */
     return true;
 }
 
@@ -231,7 +235,8 @@ static void review_all(struct js_clustered *c)
                 store_rc_text(rc));
 }
 
-/* The first review_all is still to come while the table is not current. */
+/* Repeats review_all after a disk error. It does nothing while the table is not current, because the first
+ * review_all is then still to come. */
 static void review_again(void *clustered)
 {
     struct js_clustered *c = clustered;
@@ -324,9 +329,10 @@ bool js_stored_open(struct js_clustered *c)
     if (d == NULL)
         return false;
     (void)root_each(r, "streams", remove_hidden, r); /* review_all reports a failure of the same listing. */
+    /* No Raft groups are stored, or the disk fails, in which case the meta group fails to start. */
     if (!root_path(r, dir, "%.*s/_js_", ROOT_TEXT(c->node->options.system_account)) ||
         files_list_dir(r->disk, dir, &d->groups) != STORE_OK)
-        return true; /* There are none, or the meta group fails to start. */
+        return true;
     d->had_log = files_path(path, dir, "_meta_/peers.idx") && root_has(r, path);
     for (size_t i = 0; i < d->groups.count; i++) {
         char *name = d->groups.names[i];

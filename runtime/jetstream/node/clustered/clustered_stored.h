@@ -25,18 +25,18 @@ void js_stored_free(struct js_clustered *);
 void js_stored_wake(struct js_clustered *);
 /* Returns whether the table has been current since the start. */
 bool js_stored_is_current(const struct js_clustered *);
-/* Returns whether the assignments that waited for that moment have got their goals too. */
+/* Returns whether the assignments that waited for a current table have received their goals. */
 bool js_stored_is_reviewed(const struct js_clustered *);
-/* Returns whether this server has that mark of the stream. That is unknown if a mark had no memory and the
- * disk fails too, so each caller says which side is safe. */
+/* Returns whether this server has that mark of the stream. The result is unknown if an allocation for a mark
+ * has failed and the disk fails too, so each caller must choose the safe interpretation. */
 enum copy_fact js_stored_find_mark(const struct js_clustered *, const struct stream_assignment *,
                                    enum stream_mark);
-/* These set or remove a mark, and make the marks durable. After a failure the mark counts, and a timer saves
- * it. */
+/* These set or remove a mark, and make the marks durable. If the disk fails, the mark still takes effect, and
+ * a timer saves it later. */
 void js_stored_set_mark(const struct js_clustered *, const struct stream_assignment *, enum stream_mark,
                         bool on);
 void js_stored_sync_marks(const struct js_clustered *);
-/* Reviews the streams that are not hosted again in a second, because the disk has failed. */
+/* Schedules another review, in a second, of the streams that are not hosted. Call it after a disk error. */
 void js_stored_review_later(struct js_clustered *);
 /* Returns whether the meta group had files at the start. */
 bool js_stored_had_log(const struct js_clustered *);

@@ -10,7 +10,8 @@
 
 #include <stdio.h>
 
-/* [stream's loop] `text` has the names of the assigned consumers, each after its length. */
+/* [stream's loop] Removes the messages that no consumer needs, provided that every assigned consumer is open.
+ * `args->text` has the names of the assigned consumers, each preceded by its length. */
 static void sweep_if_complete(struct hosted_stream *h, const struct js_args *args)
 {
     bool complete = hosted_stream_is_open(h) && h->replica == NULL;
@@ -22,7 +23,8 @@ static void sweep_if_complete(struct hosted_stream *h, const struct js_args *arg
     hosted_stream_wake(h);
 }
 
-/* An operator may restore a consumer that is set aside, which then needs its backlog. */
+/* Returns whether a consumer of the stream may be set aside. An operator may restore such a consumer, which
+ * then needs its backlog. */
 static bool may_have_consumer_aside(const struct store_root *root, const struct asset_stream *s)
 {
     char dir[DISK_PATH_MAX];
@@ -40,7 +42,8 @@ static bool may_have_consumer_aside(const struct store_root *root, const struct 
     return may;
 }
 
-/* A full or failing disk leaves a consumer that should be set aside in the stream's directory. */
+/* Returns whether the stream's directory may hold a consumer without an assignment. A full or failing disk
+ * can leave a consumer there that should have been set aside. */
 static bool may_have_unassigned_consumer(struct stored_account a, const struct asset_stream *s)
 {
     char dir[DISK_PATH_MAX], meta[DISK_PATH_MAX], stream[JS_NAME_MAX + 1];

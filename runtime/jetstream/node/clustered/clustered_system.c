@@ -6,7 +6,7 @@
 #include "jetstream/node/clustered/clustered_leaving.h"
 #include "jetstream/node/clustered/clustered_run.h"
 
-/* ---- a server that goes for good ---- */
+/* ---- removal and evacuation of a server ---- */
 
 static raft_id find(struct js_clustered *c, const struct js_replace_request *r)
 {
@@ -24,7 +24,8 @@ static void answer(struct js_clustered *c, struct js_task *t, const struct js_fa
                 js_node_wall(c->node));
 }
 
-/* Its streams go elsewhere as far as there are places, and it stays. */
+/* Moves the server's streams to other servers, as far as placement allows, and completes the task. The server
+ * stays in the meta group. */
 static void evacuate(struct js_clustered *c, struct js_task *t, raft_id id)
 {
     struct js_failure why = {0};
@@ -47,7 +48,6 @@ static bool keeps_copies(struct js_clustered *c, raft_id id, bool wait, struct j
                            : meta_lead_check_leave(c->lead, slice_str(text), wait, why);
 }
 
-/* Answered when it is committed. */
 void js_clustered_remove_server(struct js_clustered *c, struct js_task *t)
 {
     JS_ASSERT_API_LOOP(c->node);
@@ -98,9 +98,9 @@ static bool is_member(const struct js_clustered *c)
     return js_group_has_member(&s, js_cluster_self(c->node->cluster));
 }
 
-/* Closes this server's streams, unless it has been admitted again since its removal. A meta leader adds any
- * server that answers it, once it has forgotten the removal. So a server that was removed while it took part
- * falls silent, and only an operator's restart brings it back. */
+/* Closes this server's streams, unless it has been admitted again since its removal. A meta leader that has
+ * forgotten the removal adds any server that responds to it. So a server that was removed while it was active
+ * stops responding, and only a restart by an operator brings it back. */
 static void leave(struct js_clustered *c, bool was_current)
 {
     if (c->expelled || is_member(c))
@@ -167,12 +167,12 @@ void js_clustered_server_removed(struct js_clustered *c, raft_id id, bool was_cu
     if (t == NULL || (id != 0 && id != c->removal->server))
         return;
     c->removal->task = NULL;
-    if (id == 0) /* we do not lead any more, and cannot say what becomes of it */
+    if (id == 0) /* This server has lost the leadership, so the outcome of the removal is unknown. */
         js_fail(&why, JS_ERR_CLUSTER_NOT_AVAIL);
     answer(c, t, &why);
 }
 
-/* ---- a cluster that has lost most of its servers ---- */
+/* ---- rescue of a cluster that has lost its quorum ---- */
 
 struct rescue_body {
     void *memory;
@@ -196,7 +196,7 @@ static void put_quorums(struct codec_json_writer *w, const void *ctx)
         codec_json_put_int(w, "new_quorum", q->now);
 }
 
-/* Lowers the quorum. Returns false with the failure. */
+/* Lowers the meta group's quorum. Returns false and sets *why if the request is refused. */
 static bool rescue(struct js_clustered *c, const struct internal_msg *l, struct quorums *q,
                    struct js_failure *why)
 {

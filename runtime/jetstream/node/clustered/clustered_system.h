@@ -24,7 +24,7 @@ void js_clustered_rescue(struct js_clustered *, const struct internal_msg *);
 void js_clustered_server_removed(struct js_clustered *, raft_id, bool was_current);
 /* Enables JetStream again if this server was removed, and the meta group has admitted it since. */
 void js_clustered_members_changed(struct js_clustered *);
-/* Closes or opens this server's streams after that has changed. */
+/* Closes or opens this server's streams after the server was excluded from the cluster or admitted again. */
 void js_clustered_exclusion_changed(void *clustered);
 /* Notes and logs the old name of a renamed server while it is a member, and otherwise forgets it. */
 void js_clustered_note_old_name(struct js_clustered *, slice name);

@@ -8,10 +8,11 @@
 #define STEP_NS (250 * NS_PER_MS)
 
 enum {
-    STEPS_IN_ROUND = 6,   /* a round takes 1.5 seconds and visits every account */
-    REPEAT_ROUNDS = 20,   /* an unchanged report is repeated after so many */
-    EXCESS_ROUNDS = 3,    /* above a limit, before the log reports that */
-    REPORTS_MAX = 100000, /* that are kept */
+    STEPS_IN_ROUND = 6, /* a round takes 1.5 seconds and visits every account */
+    REPEAT_ROUNDS = 20, /* An unchanged report is repeated after this many rounds. */
+    /* An account must exceed a limit for this many rounds before a warning is logged. */
+    EXCESS_ROUNDS = 3,
+    REPORTS_MAX = 100000, /* The maximum number of stored reports. */
 };
 
 /* The latest report of one server about one account. */
@@ -21,7 +22,7 @@ struct report {
     uint8_t key[]; /* in js_clustered.usages: "ACCOUNT.PEER", as in the report's subject */
 };
 
-/* ---- what the others have ---- */
+/* ---- the reports of other servers ---- */
 
 /* Returns the meta group's status, which has no peers while the group is not running. */
 static struct raft_status members_of(const struct js_clustered *c)
@@ -67,7 +68,8 @@ static void follow_growth(const struct js_clustered *c, struct js_account *a, st
     }
 }
 
-/* `key` is the account's name, a dot and the sender's peer ID. */
+/* Validates and stores another server's report, and updates the account's totals. `key` is the account's
+ * name, a dot and the sender's peer ID. */
 static void take_report(struct js_clustered *c, slice key, slice body)
 {
     const struct raft_status members = members_of(c);
@@ -124,7 +126,8 @@ void js_clustered_usage_add(const struct js_clustered *c, slice account, unsigne
 
 /* ---- this server's reports ---- */
 
-/* A server that has just started needs the usage of a limited account soon, whether or not that changes. */
+/* Counts a round, and returns whether an unchanged report must be repeated. The report of a limited account
+ * that stores data here is repeated in every round, because a server that has just started needs it soon. */
 static bool is_due_again(struct js_account *a)
 {
     return ++a->usage_rounds >= REPEAT_ROUNDS ||
@@ -132,8 +135,8 @@ static bool is_due_again(struct js_account *a)
                                                account_usage_local(&a->usage, USAGE_ALL, STORE_MEMORY) > 0));
 }
 
-/* Returns whether the account's first report would lack streams that are still opening. The others would take
- * those for growth. */
+/* Returns whether the account's first report would lack streams that are still opening. The other servers
+ * would later mistake their bytes for growth. */
 static bool is_opening(const struct js_clustered *c, const struct js_account *a)
 {
     static const uint8_t nothing[USAGE_REPORT_MAX];
@@ -165,7 +168,7 @@ static void publish_report(struct js_clustered *c, struct js_account *a, bool ne
     free(subject.ptr);
 }
 
-/* Returns whether the account's bytes on this server differ from those that were last looked at. */
+/* Returns whether the account's bytes on this server have changed since the previous call. */
 static bool has_new_bytes(struct js_account *a)
 {
     uint64_t before = a->usage_seen;

@@ -17,7 +17,7 @@
 #include "jetstream/node/clustered/clustered.h"
 
 struct clustered_usage {
-    struct names reports; /* of the other servers */
+    struct names reports; /* The latest report of each other server about each account. */
     unsigned step;
     struct net_timer timer;
 };

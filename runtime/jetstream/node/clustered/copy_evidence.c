@@ -17,7 +17,7 @@ static enum copy_fact fact_of(bool holds)
 
 /* ---- the disk ---- */
 
-/* The listing of its parent can still show a directory whose own inode cannot be read. */
+/* If the directory's own inode cannot be read, the function looks for the name in the parent's listing. */
 enum copy_fact js_copy_find_directory(const struct js_clustered *c, slice account, slice stream)
 {
     const struct store_root *r = &c->node->root;
@@ -45,7 +45,8 @@ static enum copy_fact find_consumer_directory(const struct store_root *r, const 
     return root_lacks(r, dir) ? COPY_NO : root_has(r, dir) ? COPY_YES : COPY_UNKNOWN;
 }
 
-/* The directory may still be that of an earlier stream, which its loop is about to set aside with its
+/* Compares the creation time of the stored consumer with that of its assignment. The result is unknown if the
+ * directory still belongs to an earlier stream of that name, which its loop is about to set aside with its
  * consumers. */
 static enum copy_age age_of_consumer(const struct js_clustered *c, const struct meta_change *m)
 {
@@ -74,8 +75,9 @@ static struct copy_evidence describe_server(const struct js_clustered *c, slice 
                                   .knows_marks = true};
 }
 
-/* The log does not record the end of a restore, so one that may be older than this process is not expected
- * again. That wait would end in a failure, for which the meta leader deletes the stream everywhere. */
+/* Returns whether this server should expect a backup for the stream. The meta log does not record the end of
+ * a restore, so a restore that may be older than this process is not expected again. Waiting for it would end
+ * in a failure, for which the meta leader deletes the stream everywhere. */
 static enum copy_backup backup_of(const struct js_clustered *c, const struct stream_assignment *s,
                                   bool is_creation)
 {
@@ -152,7 +154,8 @@ struct copy_evidence js_copy_of_change(const struct js_clustered *c, const struc
         e.was_replica = e.was_handed_over = group_has_log(&last->group);
         e.has_tombstone = tombstones_have(&c->deleted->tombstones, m->account, last->config.name,
                                           js_time_ns(last->created), slice_str(c->self));
-        /* The client of a delete waits for none of these, and the marks are removed next. */
+        /* The client of a delete does not wait for a closing account, a restore or unreadable marks. The
+         * marks are removed next in any case. */
         e.is_account_closing = e.is_restoring = false;
         e.knows_marks = true;
     }
@@ -165,7 +168,8 @@ struct copy_evidence js_copy_of_change(const struct js_clustered *c, const struc
 struct found_stream {
     const struct stored_copy *copy;
     struct stream_config config;
-    const struct asset_stream *known; /* may be another stream, or NULL */
+    /* The table's stream of that name, or NULL. It may have another creation time. */
+    const struct asset_stream *known;
 };
 
 static bool is_stream(const struct stream_assignment *a, const struct found_stream *s)
@@ -182,7 +186,8 @@ static enum copy_assignment place_of(const struct js_clustered *c, const struct 
     return js_adopt_is_on_former_name(c, &s->group) ? COPY_ON_FORMER_NAME : COPY_ELSEWHERE;
 }
 
-/* The leader's view may have the stream itself already, as a proposal. */
+/* Returns whether another stream has subjects of the stored stream. The meta leader's view may already
+ * contain the stored stream itself, as a proposal. */
 static bool overlaps_other_stream(const struct js_clustered *c, const struct found_stream *s)
 {
     struct meta_account *a = meta_account(c->node->meta, s->copy->name.account);
@@ -222,8 +227,9 @@ static bool keeps_other_messages(const struct stream_config *a, const struct str
            js_metadata_settings_digest(&a->metadata) != js_metadata_settings_digest(&b->metadata);
 }
 
-/* Without one of its consumers, an interest stream would drop that one's messages. A replicated consumer
- * compares its rules with those in its log (config_watch.c). */
+/* Returns whether the stored consumers differ from those in the table. A consumer that the table lacks counts
+ * only for an interest stream, which would drop that consumer's messages. A replicated consumer compares its
+ * rules with those in its own log (config_watch.c). */
 static enum copy_fact has_other_consumers(const struct js_clustered *c, const struct found_stream *s)
 {
     struct js_account *a = js_account_find(c->node, s->copy->name.account);
@@ -244,8 +250,9 @@ static enum copy_fact has_other_consumers(const struct js_clustered *c, const st
     return !found && unreadable ? COPY_UNKNOWN : fact_of(found);
 }
 
-/* A stream that has waited counts as different after an update too, because only the review of all streams
- * starts it with its consumers. */
+/* Returns whether the stored stream or its consumers differ from the table. A stream whose assignment was
+ * just updated counts as different too, because only the review of all streams starts a waiting stream
+ * together with its consumers. */
 static enum copy_fact differs_from_table(const struct js_clustered *c, const struct found_stream *s)
 {
     const struct stream_assignment *a = s->known->now;
@@ -265,7 +272,7 @@ static void add_stored(const struct js_clustered *c, const struct found_stream *
         e->assignment = COPY_NAME_TAKEN;
     e->adoption = adoption_of(c, s);
     e->was_replica = s->config.num_replicas > 1;
-    /* A listed stream may come from any server. */
+    /* A stream that waits for adoption may come from any server, so any server's tombstone counts. */
     e->has_tombstone = tombstones_have(&c->deleted->tombstones, name->account, name->stream, s->copy->created,
                                        e->adoption == COPY_NOT_LISTED ? slice_str(c->self) : SLICE_EMPTY);
     e->was_handed_over = was_handed_over(c, s);
@@ -307,7 +314,8 @@ struct copy_evidence js_copy_of_stray_consumer(const struct js_clustered *c, con
     return e;
 }
 
-/* A change that is not reported yet may still name the log. */
+/* The table counts as current only if all its changes are reported, because a pending change may still name
+ * the log. */
 struct copy_evidence js_copy_of_stray_log(const struct js_clustered *c)
 {
     bool is_reported = c->settled && !c->staging && !c->failed;

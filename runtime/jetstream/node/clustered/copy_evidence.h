@@ -17,14 +17,16 @@ enum copy_fact js_copy_find_directory(const struct js_clustered *, slice account
 /* Describes a stream that is assigned to this server. It reads no meta.inf. */
 struct copy_evidence js_copy_of_assignment(const struct js_clustered *, slice account,
                                            const struct stream_assignment *);
-/* Does the same for the stream or consumer that a change of the table concerns. */
+/* Describes the stream or consumer that a change of the table concerns. */
 struct copy_evidence js_copy_of_change(const struct js_clustered *, const struct meta_change *);
 
 /* The directory of a stream that is not hosted. */
 struct stored_copy {
     struct asset_name name;
-    const struct stream_assignment *old; /* what the table has just replaced or removed, or NULL */
-    bool skips_consumers;                /* Their files are not read, so `differs` may be unknown. */
+    /* The assignment that the table has just replaced or removed, or NULL. */
+    const struct stream_assignment *old;
+    /* If set, the consumers' files are not read, so `differs` in the evidence may be unknown. */
+    bool skips_consumers;
     /* js_copy_of_directory sets these to the result of reading meta.inf, and the creation time in it. */
     enum store_rc rc;
     int64_t created;

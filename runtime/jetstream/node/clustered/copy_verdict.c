@@ -42,8 +42,9 @@ static struct copy_verdict judge_listed(const struct copy_evidence *e)
                                                     : obsolete(JS_REMOVAL_ELSEWHERE);
 }
 
-/* A client that has deleted the stream on a stand-in volume, or in another history, has not seen this copy.
- */
+/* Decides about a copy without an assignment. It is set aside rather than deleted if the client's delete
+ * happened while another volume was mounted, or in another history, because that client never saw this
+ * copy. */
 static struct copy_verdict judge_unassigned(const struct copy_evidence *e)
 {
     if (!e->was_replica && e->table.knew_other_volume)
@@ -70,15 +71,16 @@ static struct copy_verdict judge_place(const struct copy_evidence *e)
                                                                    : JS_REMOVAL_ELSEWHERE);
     if (e->table.is_current)
         return run;
-    /* An older configuration would give up acknowledged messages. And a group may have been founded long ago,
-     * while this disk was not mounted. */
+    /* Opening the stream with an older configuration could drop acknowledged messages. And a Raft group must
+     * not be founded yet, because it may have been founded long ago, while this disk was not mounted. */
     return (is_stored ? e->differs != COPY_NO : e->founds_group) ? wait_for(COPY_AWAITS_TABLE) : run;
 }
 
 static struct copy_verdict judge_stored(const struct copy_evidence *e)
 {
     const struct copy_verdict v = judge_place(e);
-    /* A server without a log reads the whole history, in which its copy may have come and gone. */
+    /* A server without a meta log replays the whole history, in which the stream may have been assigned to it
+     * and removed again. */
     bool trusts_table = e->table.is_current || e->table.is_rebuilt;
     if (!trusts_table && (!e->table.had_log || v.action == COPY_SET_ASIDE))
         return wait_for(COPY_AWAITS_TABLE);
@@ -152,7 +154,7 @@ static struct copy_verdict judge_consumer(const struct copy_evidence *e)
     if (is_assigned && !e->table.is_current && e->consumer.is_replayed &&
         e->consumer.has_directory == COPY_NO)
         return wait_for(COPY_AWAITS_TABLE);
-    /* A new consumer runs and fails instead, which takes its creation back. */
+    /* A new consumer is not held offline. It runs and fails, which undoes its creation. */
     if (!is_open && !e->consumer.is_new && judge_volume(e).action == COPY_OFFLINE)
         return judge_volume(e);
     if (!is_assigned)

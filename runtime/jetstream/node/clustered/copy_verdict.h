@@ -44,7 +44,9 @@
  * A single server has no assignments, and never calls copy_judge. The journal (store/journal_fit.h) and the
  * record of the store's owner (directory/owner.h) have verdicts of their own.
  *
- * Any thread may call the functions. */
+ * Any thread may call the functions.
+ *
+ * Tests: test_copy_verdict */
 #ifndef JETSTREAM_NODE_COPY_VERDICT_H
 #define JETSTREAM_NODE_COPY_VERDICT_H
 
@@ -65,7 +67,7 @@ enum copy_state {
 /* What the table has under the copy's name. The creation time tells streams of one name apart. */
 enum copy_assignment {
     COPY_UNASSIGNED,
-    COPY_NAME_TAKEN, /* It has another stream. */
+    COPY_NAME_TAKEN, /* The table has a different stream of that name. */
     COPY_ELSEWHERE,
     COPY_ON_FORMER_NAME,
     COPY_HERE,
@@ -74,9 +76,10 @@ enum copy_assignment {
 enum copy_adoption {
     COPY_NOT_LISTED,
     COPY_LISTED,
-    COPY_LISTED_OVERLAPS,      /* Another stream has its subjects. */
-    COPY_LISTED_ADOPTED,       /* The table has it on this server alone. */
-    COPY_LISTED_HAS_CONSUMERS, /* The table has another copy of it, which lacks some of its consumers. */
+    COPY_LISTED_OVERLAPS, /* Another stream has its subjects. */
+    COPY_LISTED_ADOPTED,  /* The table assigns the stream to this server alone. */
+    /* The table assigns the stream elsewhere, and lacks some of the consumers that are stored here. */
+    COPY_LISTED_HAS_CONSUMERS,
 };
 
 /* Where the assignment says that the stream's only copy is. */
@@ -92,7 +95,9 @@ enum copy_backup {
     COPY_NO_BACKUP,
     COPY_BACKUP_EXPECTED,
     COPY_BACKUP_POSSIBLE, /* The assignment is older than this process, so only the marks show a restore. */
-    COPY_BACKUP_WAS_DUE,  /* It is that old, and names this server and volume as the receiver of files. */
+    /* The assignment is older than this process, and this server and volume were to receive the backup as
+     * files. */
+    COPY_BACKUP_WAS_DUE,
 };
 
 /* How the creation time in a consumer's directory compares with that of a new assignment. */
@@ -105,7 +110,8 @@ struct copy_evidence {
     enum copy_stray stray;
     struct {
         bool is_current;
-        bool is_rebuilt;        /* It comes from a quorum that was rolled back, and is being reported. */
+        /* The table comes from a quorum that was rolled back, and its changes are being reported. */
+        bool is_rebuilt;
         bool had_log;           /* The meta group had files at the start. */
         bool knew_other_volume; /* This server last ran on another volume, and has not been reviewed since. */
     } table;
@@ -117,16 +123,16 @@ struct copy_evidence {
     bool knows_marks;
     unsigned marks; /* MARK_BIT of each mark of the assigned stream */
 
-    /* Of a copy that is stored or open. */
+    /* These fields describe a copy that is stored or open. */
     enum copy_adoption adoption;
     bool was_replica;
     bool has_tombstone;
-    bool was_handed_over; /* The previous assignment made it one of a Raft group. */
+    bool was_handed_over; /* The previous assignment made this copy a member of a Raft group. */
     bool has_left_group;  /* The assigned group's log was deleted here, and the copy went on without it. */
     /* Whether the copy or its consumers have limits or rules that differ from the table's. */
     enum copy_fact differs;
 
-    /* Of the assignment. */
+    /* These fields describe the assignment. */
     bool is_replicated;
     bool founds_group;
     enum copy_holder holder;
@@ -138,7 +144,9 @@ struct copy_evidence {
         bool is_assigned;
         bool is_new; /* A client waits for its creation. */
         bool is_listed;
-        bool is_replayed; /* It has one replica in files, and its assignment comes from this server's log. */
+        /* The consumer has one replica with file storage, and its assignment was replayed from this server's
+         * log. */
+        bool is_replayed;
         enum copy_fact has_directory;
         enum copy_age stored;
     } consumer;
@@ -159,7 +167,7 @@ enum copy_reason {
     COPY_AS_ASSIGNED, /* with COPY_RUN and COPY_IGNORE */
     COPY_OBSOLETE,    /* with COPY_SET_ASIDE and COPY_DELETE; `removal` has the details */
     COPY_UNRESTORED,  /* with COPY_DELETE; the assignment has to go, and there are no files */
-    /* With COPY_WAIT. */
+    /* The reasons for COPY_WAIT. */
     COPY_AWAITS_ACCOUNT,
     COPY_AWAITS_RESTORE,
     COPY_AWAITS_DISK,
@@ -169,7 +177,7 @@ enum copy_reason {
     COPY_AWAITS_RENAME,
     COPY_AWAITS_CONSUMERS,
     COPY_AWAITS_BACKUP,
-    /* With COPY_OFFLINE. */
+    /* The reasons for COPY_OFFLINE. */
     COPY_MISSING,
     COPY_OUTDATED,
     COPY_UNSEEN, /* The disk cannot tell whether the only copy is here. */
@@ -182,8 +190,8 @@ struct copy_verdict {
 };
 
 struct copy_verdict copy_judge(const struct copy_evidence *);
-/* Returns whether an earlier process was to receive the stream's backup, and did not complete that. The
- * replica of a replicated stream draws the conclusion itself, after an election. */
+/* Returns whether an earlier process was to receive the stream's backup, and did not complete the restore.
+ * For a replicated stream, the replica itself acts on this result after an election. */
 bool copy_lacks_backup(const struct copy_evidence *);
 
 enum { COPY_TEXT_MAX = 640 };

@@ -1,14 +1,16 @@
 #include "jetstream/node/consumers/consumer_replica.h"
 
-/* A confirmation is in h->consumers.confirmations until a turn starts its waits, then only known to the
- * stores that it waits for, and then in h->consumers.confirmed. Both lists have the newest first. */
+/* A reply or callback that waits until a consumer's state is durable. It is in h->consumers.confirmations
+ * until a turn starts its waits, then known only to the stores that it waits for, and then in
+ * h->consumers.confirmed. Both lists have the newest first. */
 struct confirmation {
     struct confirmation *next;
     struct hosted_stream *stream;
     struct consumer_store_waiter saved;
-    unsigned waits; /* that have not ended */
+    unsigned waits; /* The number of waits that have not ended. */
     enum store_rc rc;
-    void (*fn)(void *ctx, enum store_rc); /* NULL: send a reply */
+    /* The callback. If it is NULL, `payload` is sent to the subject `to` instead. */
+    void (*fn)(void *ctx, enum store_rc);
     void *ctx;
     struct confirmation *next_removal, **at_removal; /* in h->consumers.awaiting_removal */
     slice consumer, to, payload;
@@ -49,7 +51,8 @@ void js_when_saved(struct hosted_stream *h, slice consumer, void (*fn)(void *, e
 
 /* ---- waiting ---- */
 
-/* Runs inside the calls of a store, so it only queues the confirmation. */
+/* Ends one wait, and queues the confirmation after the last. It does not complete the confirmation, because
+ * it runs inside the calls of a store. */
 static void end_wait(struct confirmation *c, enum store_rc rc)
 {
     c->rc = c->rc != STORE_OK ? c->rc : rc;
@@ -77,8 +80,9 @@ static void on_removal_durable(void *ctx, const struct js_failure *failure, uint
         hosted_stream_wake(c->stream);
 }
 
-/* An ack needs no state if its consumer was deleted since. One that has got a Raft log still has its store.
- */
+/* Starts waiting for the consumer's store, and for the stream's removals if an ack can remove messages. An
+ * ack needs no saved state if its consumer has been deleted since. A consumer that has become replicated
+ * since still has its store. */
 static void start_waits(struct confirmation *c)
 {
     struct hosted_stream *h = c->stream;

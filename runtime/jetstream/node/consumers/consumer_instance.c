@@ -7,8 +7,10 @@
 #include "jetstream/stream/policy.h"
 #include "store/consumer/state_log.h"
 
-/* A mirror or source requests a new direct consumer after a restart, and a limits stream keeps nothing for
- * the old one. One that an earlier release has stored opens its files, so that its end removes them. */
+/* Returns whether the consumer's state is kept in memory only. That includes a direct consumer of a limits
+ * stream: a mirror or source requests a new one after a restart, and the stream keeps nothing for the old
+ * one. A direct consumer that an earlier release has stored still opens its files, so that deleting it
+ * removes them. */
 static bool in_memory(const struct hosted_stream *s, slice name, const struct consumer_config *config)
 {
     const struct stream_config *stream = stream_config(s->engine);
@@ -17,7 +19,8 @@ static bool in_memory(const struct hosted_stream *s, slice name, const struct co
             !stored_has_consumer(&s->shard->node->root, s->dir, name));
 }
 
-/* Returns 0 if every confirmation waits for an fsync. */
+/* Returns the fsync interval of the stream's consumers in ns, or 0 if every confirmation waits for an
+ * fsync. */
 static int64_t sync_interval_of(const struct hosted_stream *s)
 {
     const struct js_node_options *node = &s->shard->node->options;
@@ -139,7 +142,8 @@ bool consumer_instance_set_initial_state(struct consumer_instance *c, const stru
     if (!consumer_state_read_json(&s, state))
         return js_fail_text(why, JS_ERR_CONSUMER_STORE_FAILED, "%s", "the initial state cannot be read");
     int64_t until = consumer_state_json_until(state);
-    if (until != 0 && !c->logged) /* A replica's log has the result. */
+    /* A replicated consumer skips this, because its Raft log has the reconciled state. */
+    if (until != 0 && !c->logged)
         (void)consumer_state_reconcile(&s, store_age_bound(store_local(stream_store(h->engine)), until) - 1);
     enum store_rc rc = epochs_date_initial_state(stream_epochs(h->engine), &s)
                            ? consumer_store_update(c->state, &s, true, js_shard_wall(h->shard), reason)
@@ -149,7 +153,8 @@ bool consumer_instance_set_initial_state(struct consumer_instance *c, const stru
                                           reason[0] != '\0' ? reason : store_rc_text(rc));
 }
 
-/* The stream knows a consumer by a configuration that does not change under it. */
+/* Returns a clone of the configuration for the stream engine, which needs one that does not change while it
+ * is in use. Returns NULL on allocation failure. */
 static struct consumer_config *lend(const struct consumer_config *config)
 {
     struct consumer_config *copy = calloc(1, sizeof *copy);

@@ -5,8 +5,9 @@
 #include "jetstream/node/hosted/hosted_log.h"
 #include "jetstream/stream/consumer_registry.h"
 
-#define TIMEOUT     (5 * NS_PER_SECOND) /* for the first election */
-#define CONFIG_POLL (50 * NS_PER_MS)    /* while it waits for its configuration */
+#define TIMEOUT (5 * NS_PER_SECOND) /* The time that a new consumer has for its first election. */
+/* The polling interval while an elected replica waits for its configuration to be confirmed. */
+#define CONFIG_POLL (50 * NS_PER_MS)
 
 /* A replica that fails to open has no group to wait for, and is freed while it is CLOSING. */
 static const struct js_state states[] = {
@@ -40,7 +41,7 @@ void consumer_replica_wake(void *ctx)
     net_soon(r->shard->loop, &r->turn);
 }
 
-/* ---- the lead ---- */
+/* ---- leadership ---- */
 
 /* A client may publish as soon as it has the reply, so the stream's leader has to know the consumer by then.
  */
@@ -91,7 +92,9 @@ static bool on_lead(void *ctx, struct consumer_store *state)
     return true;
 }
 
-/* A leader with an outdated configuration would give up messages that the valid one delivers. */
+/* Returns whether the elected replica may start to deliver. It waits for a handover to end, and for a
+ * differing configuration to be confirmed, because an outdated one could discard messages that the valid one
+ * delivers. */
 static bool may_lead(void *ctx)
 {
     struct consumer_replica *r = ctx;
@@ -135,8 +138,9 @@ static void on_trouble(void *ctx, const char *why)
     group_member_give_up(&r->member);
 }
 
-/* When a restart or a catch-up repeats the ack of a mirror or source, the worker that kept the job then may
- * be gone or reset. Only a sweep considers that. */
+/* Tells the stream that the consumer no longer needs `seq`. For a consumer of a mirror or source, an ack that
+ * a restart or a catch-up may have replayed is passed as 0, which requests a sweep: the other consumer that
+ * kept the message then may be deleted or reset by now, and only a sweep takes that into account. */
 static void on_settled(void *ctx, uint64_t seq)
 {
     struct consumer_replica *r = ctx;
@@ -161,9 +165,9 @@ static void on_state(void *ctx, uint64_t index, slice data)
     consumer_group_state(((struct consumer_replica *)ctx)->engine, index, data);
 }
 
-/* Returns true for a pull consumer to which a forgotten delivery means only a redelivery. A limit on
- * deliveries, ordering by key, dead letters, a mirror or source, and an MQTT session rely on the record of
- * each one. */
+/* Returns whether the consumer may deliver before its log entry is fsynced. That holds for a pull consumer
+ * for which a lost delivery record means only a redelivery. A limit on deliveries, ordering by key, dead
+ * letters, a mirror or source, and an MQTT session rely on the record of each delivery. */
 static bool delivers_before_fsync(const struct consumer_replica *r)
 {
     const struct consumer_config *c = &r->config;
@@ -172,7 +176,9 @@ static bool delivers_before_fsync(const struct consumer_replica *r)
            !slice_starts(slice_str(r->member.stream->name), SLICE_LIT("$MQTT_"));
 }
 
-/* A dead letter or a copy is stored once only if the consumer never forgets it. */
+/* Configures when the Raft group acknowledges and reports writes. A consumer that sends dead letters, or
+ * feeds a mirror or source, always fsyncs, because its target stores each message exactly once only if the
+ * consumer never loses a record. */
 static void configure_receipts(struct consumer_replica *r)
 {
     r->always_synced = consumer_settings_of(&r->config).dead_letter.len > 0 || consumer_is_copier(&r->config);
@@ -196,7 +202,8 @@ static void on_note(void *ctx, const struct raft_effect *note)
         r->wait = (struct config_wait){0};
         consumer_group_on_leader_change(r->engine, note->note == RAFT_NOTE_LEADER, note->term);
     }
-    if (note->note == RAFT_NOTE_NOT_LEADER && note->peer != 0) { /* The leader replies. */
+    /* Another server leads, and will reply to the waiting clients. */
+    if (note->note == RAFT_NOTE_NOT_LEADER && note->peer != 0) {
         js_waiters_drop(&r->clients);
         leader_wait_drop(&r->member.unled);
         close_suspended(r);
@@ -467,7 +474,7 @@ bool consumer_replica_release(struct consumer_replica *r, struct js_failure *why
     bool concluded = consumer_group_conclude(r->engine, js_shard_now(h->shard));
     bool in_order = !concluded && consumer_store_sync_in_order(r->instance.state, js_shard_wall(h->shard));
     enum store_rc rc = consumer_instance_drop_log(&r->instance, !in_order, js_shard_wall(h->shard));
-    if (rc != STORE_OK) /* it goes on from memory, and writes its state again */
+    if (rc != STORE_OK) /* The consumer continues from the state in memory, and writes it again later. */
         complain(r, store_rc_text(rc));
     else if (concluded)
         consumer_group_confirm_all(r->engine, js_shard_now(h->shard));
@@ -502,8 +509,8 @@ const char *consumer_replica_health_error(const struct consumer_replica *r, char
 {
     if (r->state != CONSUMER_REPLICA_JOINED || r->shard->loop->now < r->young_until)
         return NULL;
-    /* Such a consumer has a group only while it moves. If that ends halfway, it is offline with its old
-     * server. */
+    /* An ephemeral consumer with one replica has a group only while it moves. If the move ends halfway, the
+     * consumer is offline together with its old server. */
     if (r->config.durable_name.len == 0 &&
         consumer_config_replicas(&r->config, stream_config(r->member.stream->engine)) == 1)
         return NULL;

@@ -29,26 +29,32 @@ struct consumer_replica {
     struct js_shard *shard;
     struct consumer_replica *next; /* in hosted_consumers.replicas */
     struct consumer_group *engine;
-    struct hosted_consumer *retired;   /* the former leader, which receives for the handover; or NULL */
+    /* The hosted consumer that led until the step-down and still receives requests for the handover, or
+     * NULL. */
+    struct hosted_consumer *retired;
     struct hosted_consumer *suspended; /* see hosted_consumer_suspend; or NULL */
     struct consumer_instance instance;
     struct consumer_config config;
     int64_t created;
     int64_t young_until; /* monotonic: until then a new consumer may lack a leader without failing /healthz */
-    struct net_task turn; /* runs what the group's callbacks may not do */
+    struct net_task turn; /* The task for work that the Raft group's callbacks may not do themselves. */
     bool turn_queued;
-    bool always_synced; /* whatever `replica_ack` says */
-    bool goes_alone;    /* it scales down to one replica */
-    bool turn_yielded;  /* the queued turn has let the consumer's run go first */
+    /* Entries are fsynced before they are acknowledged, regardless of the `replica_ack` option. */
+    bool always_synced;
+    bool goes_alone;   /* The consumer is scaling down to one replica. */
+    bool turn_yielded; /* The queued turn has already yielded once to the consumer's run. */
     enum consumer_replica_state state;
-    enum consumer_end end;     /* why it leads no longer */
-    uint64_t meta_index;       /* of its creation, or the last update that a client waits for */
-    uint64_t stored_index;     /* the end of its log when it was opened */
-    struct js_waiters clients; /* that wait for its creation or update; each continues with its `post` */
+    /* The reason that the hosted consumer is closed with when this replica stops leading. */
+    enum consumer_end end;
+    /* The meta log index of the consumer's creation, or of the last update that a client waits for. */
+    uint64_t meta_index;
+    uint64_t stored_index; /* The last index of the replica's Raft log when it was opened. */
+    /* The clients that wait for the consumer's creation or update. Each continues with its `post` task. */
+    struct js_waiters clients;
     struct config_wait wait;
     struct net_timer timer;
     char name[JS_NAME_MAX + 1];
-    raft_id room[]; /* for group_member_init */
+    raft_id room[]; /* Storage for the peer IDs that group_member_init keeps. */
 };
 
 /* ---- lifecycle ---- */
@@ -86,8 +92,8 @@ void consumer_replica_stop_listening(struct consumer_replica *);
 struct consumer_replica *consumer_replica_find(const struct hosted_stream *, slice name);
 /* Returns whether this server does not lead the consumer, and so runs no hosted consumer for it. */
 bool consumer_replica_is_follower(const struct consumer_replica *);
-/* Returns an error for the health check, which may lie in `text`, or NULL if the replica is healthy. A new
- * consumer has five seconds to elect a leader. */
+/* Returns an error text for the health check, which may point into `text`, or NULL if the replica is healthy.
+ * A new consumer has five seconds to elect a leader. */
 const char *consumer_replica_health_error(const struct consumer_replica *, char text[JS_HEALTH_TEXT]);
 /* Writes the fields of a follower's info, without `cluster`, into an open JSON object. `config` includes the
  * configuration. */
@@ -95,9 +101,9 @@ void consumer_replica_view(const struct consumer_replica *, struct codec_json_wr
 /* Writes the `cluster` object of the consumer's info. */
 void consumer_replica_put(const struct consumer_replica *, struct codec_json_writer *);
 
-/* An ephemeral consumer with one replica has a group only while it leaves a server that stops. If that server
- * has stopped first, the consumer waits for its return, as it would without the move. Nobody must act on
- * that. */
+/* Returns whether this is an ephemeral consumer with one replica. Such a consumer has a Raft group only while
+ * it moves off a server that is stopping. If that server stops first, the consumer waits for its return, as
+ * it would without the move, so the missing quorum needs no operator. */
 bool consumer_replica_is_moving_ephemeral(const struct consumer_replica *);
 
 #endif

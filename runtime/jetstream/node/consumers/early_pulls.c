@@ -3,7 +3,8 @@
 #include "delivery/mapped_reply.h"
 #include "jetstream/node/consumers/hosted_consumer.h"
 
-#define GRACE (2 * NS_PER_SECOND) /* ns */
+/* How long a pull request waits for interest in its reply subject, in ns. */
+#define GRACE (2 * NS_PER_SECOND)
 
 bool js_reply_has_interest(const struct hosted_consumer *c, slice subject)
 {
@@ -16,8 +17,8 @@ bool js_reply_has_interest(const struct hosted_consumer *c, slice subject)
            reply_map_find(d, &from, a, subject).len > 0;
 }
 
-/* A route keeps subscriptions and messages in order, but may forward what came by a gateway or a leaf node.
- */
+/* Returns whether a request of that origin may have overtaken the subscription for its reply. A route keeps
+ * subscriptions and messages in order, but may forward what came through a gateway or a leaf node. */
 static bool may_have_overtaken(const struct hosted_stream *h, enum delivery_from from)
 {
     if (from == FROM_ROUTE)
@@ -26,7 +27,9 @@ static bool may_have_overtaken(const struct hosted_stream *h, enum delivery_from
     return from == FROM_GATEWAY || from == FROM_LEAF;
 }
 
-/* An overdue request goes to the consumer, too, which treats it as any other without interest. */
+/* Passes a held pull request to the consumer if its reply subject has interest now, or if it is overdue. The
+ * consumer treats an overdue one like any request without interest. Returns false if the request still
+ * waits. */
 static bool serve_if_due(void *ctx, struct held_request *p)
 {
     struct hosted_consumer *c = ctx;

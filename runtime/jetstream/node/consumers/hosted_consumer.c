@@ -18,13 +18,15 @@
 
 #include <inttypes.h>
 
-#define A_TURN        256             /* messages of one consumer before others get their turn */
-#define RETRY_NS      (2 * NS_PER_MS) /* when a reader that was behind is asked again */
-#define DELIVERY_COST 8               /* in the units of turn_work.h */
+/* The most messages that one consumer delivers before the others get their turn. */
+#define A_TURN        256
+#define RETRY_NS      (2 * NS_PER_MS) /* The delay before a delivery that met backpressure is retried. */
+#define DELIVERY_COST 8               /* The cost of one delivery, in the units of turn_work.h. */
 #define WAITING_MSGS  ((size_t)1 << 20)
 #define WAITING_BYTES ((size_t)256 << 20)
 
-/* Both forms of ack and flow control subjects are heard, whichever is sent. */
+/* The tags of a consumer's subscriptions. It subscribes to both forms of the ack and flow control subjects,
+ * whichever form it sends. */
 enum tag {
     TAG_PULL,
     TAG_RESET,
@@ -149,7 +151,7 @@ static enum consumer_verdict dead_letter(void *ctx, const struct consumer_messag
 static void settled(void *ctx, uint64_t seq)
 {
     struct hosted_consumer *c = ctx;
-    if (c->engine == NULL) /* during consumer_new */
+    if (c->engine == NULL) /* consumer_new has not returned yet. */
         stream_settled(c->stream->engine, seq);
     else
         stream_settled_by(c->stream->engine, consumer_config(c->engine), seq);
@@ -177,7 +179,9 @@ static void call_waiters_if_counted(struct hosted_consumer *c)
         call_waiters(c, c);
 }
 
-/* What was acknowledged before the waiter of that number came is here now. */
+/* Runs when the local replica has all messages that were acknowledged before a waiter arrived, and ends that
+ * waiter's wait for the read index. `m` has the consumer's name as its subject, and the waiter's number as
+ * its data. */
 static void count_late(struct hosted_stream *h, const struct stream_message *m, int64_t now)
 {
     struct hosted_consumer *c = hosted_consumer_find(h, m->subject);
@@ -210,7 +214,8 @@ static void run_engine(struct net_task *task, struct net_loop *l)
     c->run_queued = false;
     if (c->state != HOSTED_CONSUMER_RUNNING)
         return;
-    internal_sub_resume(&c->box); /* A reset may wait for the tier there. */
+    /* A reset request may be waiting in this queue for a download from the tier. */
+    internal_sub_resume(&c->box);
     if (c->replica != NULL && handover_holds(&c->replica->member.handover) && !consumer_counting(c->engine))
         return; /* A delivery that the step-down overtakes would be repeated only after its ack wait. */
     consumer_run(c->engine, now_of(c), budget);
@@ -222,7 +227,8 @@ void hosted_consumer_wake(struct hosted_consumer *c)
     if (c->run_queued)
         return;
     c->run_queued = true;
-    if (c->engine != NULL && consumer_has_long_work(c->engine)) /* see hosted_stream_wake */
+    /* Long work runs in the next turn; see hosted_stream_wake. */
+    if (c->engine != NULL && consumer_has_long_work(c->engine))
         net_post(c->stream->shard->loop, &c->run);
     else
         net_soon(c->stream->shard->loop, &c->run);
@@ -245,9 +251,9 @@ static void stream_is_current(struct hosted_stream *h, const struct stream_messa
     queue_run(c);
 }
 
-/* A client takes a delivery with nothing pending for the current state, as a key-value watcher does. A
- * follower must therefore have all that was acknowledged before the consumer was created. Returns whether
- * the consumer has to wait for that. */
+/* Returns whether a new consumer has to wait until this follower has all messages that were acknowledged
+ * before its creation. A client such as a key-value watcher assumes that it has the current state once a
+ * delivery shows no pending messages. */
 static bool await_stream(struct hosted_consumer *c)
 {
     uint8_t created[8];
@@ -376,7 +382,7 @@ bool hosted_consumer_describe(const struct hosted_consumer *c, bool as_created, 
     bool feeds_copy = consumer_config(c->engine)->sourcing || consumer_config(c->engine)->direct;
     if (feeds_copy)
         stream_ancestors_write(c->stream->engine, &w);
-    if (feeds_copy && as_created) /* source/verify.c */
+    if (feeds_copy && as_created) /* source/verify.c reads this field. */
         codec_json_put_int(&w, "midge_started", c->stream->shard->node->writer.run.now);
     codec_json_object_end(&w);
     free(cluster.ptr);
@@ -401,7 +407,8 @@ static void send_reply(void *ctx, bool lost)
     free(r);
 }
 
-/* Takes the text over. On allocation failure no reply is sent. */
+/* Sends a reply once the consumer's changes are durable or committed. Takes ownership of the text. On
+ * allocation failure no reply is sent. */
 static void reply_when_safe(struct hosted_consumer *c, slice to, struct codec_out text)
 {
     if (codec_out_ok(&text) && c->replica == NULL)
@@ -417,7 +424,8 @@ static void reply_when_safe(struct hosted_consumer *c, slice to, struct codec_ou
         send_reply(r, true);
 }
 
-/* `at` is 0 after a failure. */
+/* Replies to a reset request. `at` is the sequence to which the consumer was reset, or 0 after the failure in
+ * *why. */
 static void reply_to_reset(struct hosted_consumer *c, slice to, uint64_t at, struct js_failure *why)
 {
     struct codec_out info = js_out(), text = js_out();
@@ -430,7 +438,7 @@ static void reply_to_reset(struct hosted_consumer *c, slice to, uint64_t at, str
 }
 
 struct reset_waiter {
-    struct consumer_waiter waiter; /* first */
+    struct consumer_waiter waiter; /* Must be the first member. */
     uint64_t at;
     size_t len;
     uint8_t reply[];
@@ -445,8 +453,8 @@ static void on_reset_counted(struct consumer_waiter *waiter, struct hosted_consu
     free(w);
 }
 
-/* $JS.API.CONSUMER.RESET is answered here, not by the API: it stands in the order of acks and deliveries.
- * The reply waits for a count of the pending messages that takes more than one step.
+/* Serves $JS.API.CONSUMER.RESET. That happens here and not in the API, so that it is ordered with acks and
+ * deliveries. If counting the pending messages takes more than one step, the reply waits for the count.
  * Returns false if the request has to wait for a download from the tier. */
 static bool reset(struct hosted_consumer *c, const struct consumer_request *r, int64_t now)
 {
@@ -498,7 +506,8 @@ bool hosted_consumer_serve(struct hosted_consumer *c, const struct internal_msg 
     return true;
 }
 
-/* The replies to dead letters are for this leader alone. */
+/* Serves a queued request, or passes it to an active handover. Replies to dead letters are never handed over,
+ * because they concern only this leader. */
 static bool on_internal_msg(struct internal_sub *box, const struct internal_msg *l)
 {
     struct hosted_consumer *c = (struct hosted_consumer *)box;
@@ -527,7 +536,7 @@ static bool subscribe_all(struct hosted_consumer *c, slice name, const struct co
     return subscribe(c, name, TAG_PULL, "$JS.API.CONSUMER.MSG.NEXT.", "") &&
            subscribe(c, name, TAG_RESET, "$JS.API.CONSUMER.RESET.", "") &&
            (consumer_settings_of(config).dead_letter.len == 0 ||
-            (open_inbox(c, TAG_DEAD_LETTER) && /* Other servers must know it before the first reply. */
+            (open_inbox(c, TAG_DEAD_LETTER) && /* Other servers must know the inbox before the first reply. */
              subscribe(c, name, TAG_REDRIVE, "$JS.API.CONSUMER.REDRIVE.", "") &&
              subscribe(c, name, TAG_RELEASE, "$JS.API.CONSUMER.RELEASE.", ""))) &&
            (!consumer_takes_acks(config) || (subscribe(c, name, TAG_ACK, "$JS.ACK.", ".*.*.*.*.*") &&
@@ -536,7 +545,7 @@ static bool subscribe_all(struct hosted_consumer *c, slice name, const struct co
             (subscribe(c, name, TAG_FLOW, "$JS.FC.", ".*") && subscribe(c, name, TAG_FLOW_V2, flow, ".*")));
 }
 
-/* ---- push: who subscribes to its deliver subject ---- */
+/* ---- push consumers: interest in the deliver subject ---- */
 
 static void note_listener(struct hosted_consumer *c)
 {
@@ -570,7 +579,8 @@ static void on_interest(void *ctx, bool there)
     hosted_consumer_notify(c, there);
 }
 
-/* Returns false on allocation failure. `note_listener` follows when the engine has this configuration. */
+/* Starts to watch the interest in a push consumer's deliver subject. Returns false on allocation failure. The
+ * caller calls `note_listener` once the engine has this configuration. */
 static bool watch(struct hosted_consumer *c, const struct consumer_config *config)
 {
     bool there = false;
@@ -593,7 +603,8 @@ static void unwatch(struct hosted_consumer *c)
 
 /* ---- lifecycle ---- */
 
-/* A consumer with replicas is a member by what they have committed. */
+/* Registers the consumer with its stream. A replicated consumer registers with its group instead, because the
+ * stream goes by the state that the replicas have committed. */
 static bool join(struct hosted_consumer *c, const struct consumer_config *config, struct js_failure *why)
 {
     if (c->replica == NULL)
@@ -660,7 +671,9 @@ void hosted_consumer_prepare(struct hosted_stream *s, slice name, const struct c
     if (c == NULL)
         return;
     if (subscribe_all(c, name, config)) {
-        slice pulls = sub_subject(c->subs[TAG_PULL]); /* This subject ends with the name, and keeps it. */
+        /* This subject ends with the consumer's name, and lives as long as the subscription, so it can hold
+         * the key. */
+        slice pulls = sub_subject(c->subs[TAG_PULL]);
         if (names_put(&s->consumers.prepared, slice_from(pulls, pulls.len - name.len), c))
             return;
     }
@@ -686,7 +699,7 @@ void hosted_consumers_drop_prepared(struct hosted_stream *s)
     hosted_source_resume(s);
 }
 
-/* Keeps retention from removing what a stored consumer needs that could not be started. */
+/* Keeps retention from removing the messages of a stored consumer that could not be started. */
 static void keep_messages_of(struct hosted_stream *s, slice name, const struct consumer_origin *from)
 {
     if (from->replica == NULL && s->dir != NULL && stored_has_consumer(&s->shard->node->root, s->dir, name))
@@ -796,7 +809,7 @@ static void stop_engine(struct hosted_consumer *c, enum consumer_end why)
     consumer_instance_leave(&c->instance, s, why == CONSUMER_DELETED);
     if (c->engine != NULL) {
         names_take(&s->consumers.hosted, consumer_name(c->engine));
-        if (why != CONSUMER_LEADER_LOST) /* then the next leader tells them */
+        if (why != CONSUMER_LEADER_LOST) /* After a change of leader, the next leader notifies the readers. */
             consumer_end(c->engine, why);
         consumer_free(c->engine);
         c->engine = NULL;
@@ -805,8 +818,8 @@ static void stop_engine(struct hosted_consumer *c, enum consumer_end why)
     net_disarm(l, &c->retry);
 }
 
-/* A mirror or source asks the stream's next leader for a consumer when a heartbeat shows a missed delivery.
- */
+/* Sends a heartbeat that shows a missed delivery. The mirror or source then requests a new consumer from the
+ * stream's next leader. */
 void hosted_consumer_turn_copier_away(struct hosted_consumer *c)
 {
     const struct consumer_config *config = consumer_config(c->engine);
@@ -842,8 +855,8 @@ void hosted_consumer_retire(struct hosted_consumer *c)
     set_state(c, HOSTED_CONSUMER_RETIRED);
 }
 
-/* Such a consumer has files only if an earlier release has created it, or the stream had another retention.
- */
+/* Returns whether this is a direct consumer of a limits stream, whose files are deleted at shutdown. It has
+ * files only if an earlier release has created it, or the stream had another retention policy. */
 static bool is_disposable(const struct hosted_consumer *c)
 {
     return c->engine != NULL && consumer_config(c->engine)->direct &&

@@ -15,7 +15,9 @@
  *   confirm.c            replies after an fsync      hosted_dead_letter.c  dead letters and redrives
  *   verdict.c            its problems, for its info
  *
- * Owner thread: the stream's loop. */
+ * Owner thread: the stream's loop.
+ *
+ * Tests: test_consumer_lifecycle, test_cluster_consumers, test_early_pulls, test_consumer_power_cut */
 #ifndef JETSTREAM_NODE_HOSTED_CONSUMER_H
 #define JETSTREAM_NODE_HOSTED_CONSUMER_H
 
@@ -36,7 +38,7 @@ struct hosted_consumer;
 struct consumer_instance {
     struct consumer_store *state;
     struct stream_consumer *member; /* its registration; NULL unless it has joined */
-    struct consumer_config *lent;   /* the copy of the configuration that the stream reads */
+    struct consumer_config *lent;   /* The clone of the configuration that the stream reads. */
     bool logged;                    /* a Raft log holds the state, too */
 };
 
@@ -57,8 +59,8 @@ bool consumer_instance_save_config(struct consumer_instance *, const struct host
 /* Gives the stream a copy of the new configuration. After a failure the stream keeps the old one. */
 bool consumer_instance_update(struct consumer_instance *, struct hosted_stream *,
                               const struct consumer_config *, struct js_failure *);
-/* Precedes the deletion of the consumer's Raft log. With `syncs` it waits until the state's file is durable.
- */
+/* Must be called before the consumer's Raft log is deleted. With `syncs` it waits until the state's file is
+ * durable. */
 enum store_rc consumer_instance_drop_log(struct consumer_instance *, bool syncs, int64_t wall);
 /* Unregisters, if it has joined. With `deleted`, the stream may remove messages that only it still needed. */
 void consumer_instance_leave(struct consumer_instance *, struct hosted_stream *, bool deleted);
@@ -79,7 +81,7 @@ struct early_pulls {
     struct held_queue queue;
     struct held_budget budget;
     struct net_timer timer;      /* ends the wait of the first request */
-    struct sublist_watch *watch; /* of new subscriptions, while requests wait */
+    struct sublist_watch *watch; /* Watches for new subscriptions while requests wait. */
 };
 
 /* Returns whether a message on the subject would reach a subscriber, also by a gateway's reply mapping. */
@@ -118,7 +120,7 @@ struct hosted_consumer {
     struct net_timer retry; /* repeats a delivery that met backpressure */
     struct early_pulls early;
     struct consumer_waiter *waiters;
-    uint64_t asked; /* the number of the latest waiter */
+    uint64_t asked; /* The number that was given to the latest waiter. */
 
     /* A push consumer watches the interest in its deliver subject. Any loop may report a change. */
     struct sublist_watch *watch;
@@ -136,11 +138,14 @@ void hosted_consumers_drop_prepared(struct hosted_stream *);
 /* Where a consumer's state comes from. A zeroed one creates an R1 consumer, or recovers it from its
  * directory. */
 struct consumer_origin {
-    slice initial;                    /* as for consumer_instance_set_initial_state */
-    struct consumer_replica *replica; /* has become the leader, and lends `state` until the consumer closes */
+    slice initial; /* as for consumer_instance_set_initial_state */
+    /* The replica that has become the leader. It lends `state` until the consumer closes. */
+    struct consumer_replica *replica;
     struct consumer_store *state;
-    struct consumer_instance *instance; /* is open and has not joined the stream; the R1 consumer takes it */
-    struct hosted_consumer *suspended;  /* continues with its requests; a failure closes it */
+    /* An open instance that has not joined the stream. The R1 consumer takes ownership of it. */
+    struct consumer_instance *instance;
+    /* A suspended consumer to continue, with its waiting requests. A failure closes it. */
+    struct hosted_consumer *suspended;
 };
 struct hosted_consumer *hosted_consumer_start(struct hosted_stream *, slice name,
                                               const struct consumer_config *, int64_t created,
@@ -155,7 +160,8 @@ struct hosted_consumer *hosted_consumer_find(const struct hosted_stream *, slice
 void hosted_consumer_notify(void *hosted_consumer, bool interest);
 /* Queues a turn of the consumer's engine. */
 void hosted_consumer_wake(struct hosted_consumer *);
-/* Starts to write a configuration of an R1 consumer, which goes on with its present one. */
+/* Starts to write a new configuration of an R1 consumer to its store. The consumer keeps running with its
+ * present configuration. */
 bool hosted_consumer_save_config(struct hosted_consumer *, const struct consumer_config *,
                                  struct js_failure *);
 /* Applies a copy of a validated configuration. An R1 consumer saves it first, and keeps the old one if that
@@ -164,7 +170,8 @@ bool hosted_consumer_update(struct hosted_consumer *, const struct consumer_conf
 /* Calls the waiter once, perhaps before it returns, when the count of pending messages is complete. That can
  * take several turns on a large stream, and on a follower includes waiting for the stream's read index. */
 void hosted_consumer_when_counted(struct hosted_consumer *, struct consumer_waiter *);
-/* Writes the info, or that for the reply to a create request. Returns false on allocation failure. */
+/* Writes the consumer's info; with `as_created`, in the form for the reply to a create request. Returns false
+ * on allocation failure. */
 bool hosted_consumer_describe(const struct hosted_consumer *, bool as_created, struct codec_out *);
 /* Publishes the DELETED advisory of each consumer that this server leads, before their stream is deleted. */
 void hosted_consumers_advise_deleted(const struct hosted_stream *);
@@ -172,8 +179,8 @@ void hosted_consumers_advise_deleted(const struct hosted_stream *);
 bool hosted_consumer_serve(struct hosted_consumer *, const struct internal_msg *);
 /* Tells the consumer's readers that this server stops. */
 void hosted_consumer_dismiss(struct hosted_consumer *);
-/* If the consumer feeds a mirror or source, and this server does not lead its stream, makes that copy ask the
- * leader for another consumer. */
+/* If the consumer feeds a mirror or source, and this server does not lead its stream, makes the mirror or
+ * source request a new consumer from the stream's leader. */
 void hosted_consumer_turn_copier_away(struct hosted_consumer *);
 /* Ends a pull that no leader has taken over. Acks have no negative reply, so their clients time out. */
 void hosted_consumer_refuse(const struct hosted_stream *, const struct internal_msg *);
@@ -201,7 +208,8 @@ bool found_consumer_note_state(struct found_consumer *, const struct consumer_st
 void hosted_warn_unrecovered(const struct hosted_stream *, slice consumer, const char *why);
 
 /* ==== kept_states.c: no peer has the state of a consumer with one replica, and its files may not exist or
- * may be set aside. So a copy stays in memory while the stream's replica is reopened or fetched again. */
+ * may be set aside. So a clone of the state stays in memory while the stream's replica is reopened or fetched
+ * again. */
 
 /* An item of the stream's `kept_states`, whose key is `name`. */
 struct kept_state {
@@ -209,19 +217,21 @@ struct kept_state {
     int64_t created;
     struct hosted_group group;
     bool may_move;
-    unsigned offers; /* the reviews since it was first offered to another server (control/stranded.c) */
+    /* The number of reviews since the consumer was first offered to another server (control/stranded.c). */
+    unsigned offers;
     char name[];
 };
 
 /* Returns whether another server could continue the consumer from a copy of its state. */
 bool hosted_consumer_may_move(const struct hosted_consumer *);
-/* Copies the state of such a consumer, and closes it. Does nothing if it has no state, or memory is short. */
+/* Keeps a clone of the state of a consumer that may move, and closes the consumer. Does nothing if it has no
+ * state, or on allocation failure. */
 void hosted_states_strand(struct hosted_consumer *);
 /* Returns whether the consumer may run on another server by now, so that it must not be opened here. */
 bool hosted_states_is_offered(const struct hosted_stream *, slice consumer);
-/* Copies the states of those consumers. Logs an allocation failure. */
+/* Keeps clones of the states of the stream's consumers that have one replica. Logs an allocation failure. */
 void hosted_states_keep(struct hosted_stream *);
-/* Gives the copy, if there is one, to a store that was opened without a state. */
+/* Loads the kept state, if there is one, into a store that was opened without a state. */
 enum store_rc hosted_states_restore(const struct hosted_stream *, slice consumer, int64_t created,
                                     struct consumer_store *);
 void hosted_states_forget(struct hosted_stream *, slice consumer);

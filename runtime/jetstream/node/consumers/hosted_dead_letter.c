@@ -40,8 +40,9 @@ struct held_step {
     uint8_t bytes[];
 };
 
-/* A copy goes even if the state could not be written, so that a full work queue drains. Any other step that
- * is not sent ends its redrive by a timeout. */
+/* Sends a held dead-letter or redrive message after the consumer's state was saved. A dead letter is sent
+ * even if the state could not be written, so that a full work queue drains. If any other message is not sent,
+ * its redrive ends with a timeout. */
 static void send_step(void *ctx, enum store_rc rc)
 {
     struct held_step *s = ctx;
@@ -63,8 +64,8 @@ enum consumer_verdict hosted_dead_letter_send(struct hosted_consumer *c, const s
     if (c->replica != NULL || (m->how & CONSUMER_SEND_CHECK) != 0 ||
         consumer_store_is_saved(c->instance.state))
         return send_now(c, m, reply);
-    /* A dead letter is neither stored nor deleted before the mark of its message, which has its ID, is
-     * durable. */
+    /* The consumer's record of the message holds the dead letter's ID. That record must be durable before the
+     * dead letter is stored or deleted. */
     slice name = consumer_name(c->engine);
     struct held_step *s = malloc(sizeof *s + name.len + sizeof reply + m->to.len + m->hdr.len + m->data.len);
     if (s == NULL)

@@ -9,7 +9,8 @@ static void free_state(struct kept_state *k)
     free(k);
 }
 
-/* The state of a consumer with acks can be large, and would lack the acks that arrive during the move. */
+/* Only a consumer without acks may move. The state of one with acks can be large, and would lack the acks
+ * that arrive during the move. */
 bool hosted_consumer_may_move(const struct hosted_consumer *c)
 {
     const struct consumer_config *config = consumer_config(c->engine);
@@ -51,7 +52,8 @@ void hosted_states_strand(struct hosted_consumer *c)
 {
     JS_ASSERT_OWNER(c->stream->shard);
     if (consumer_store_has_state(c->instance.state) && keep(c->stream, c))
-        (void)hosted_consumer_close(c, CONSUMER_SHUTDOWN); /* The copy replaces what could not be saved. */
+        /* The kept state replaces whatever could not be saved. */
+        (void)hosted_consumer_close(c, CONSUMER_SHUTDOWN);
 }
 
 bool hosted_states_is_offered(const struct hosted_stream *h, slice consumer)

@@ -13,7 +13,8 @@ void hosted_warn_unrecovered(const struct hosted_stream *h, slice consumer, cons
               consumer.len > 0 ? (const char *)consumer.ptr : "", why);
 }
 
-/* The stream has lost its end: what comes now under those numbers is new to the consumer. */
+/* Rewinds a consumer that is ahead of its stream, because the stream has lost its last messages. The messages
+ * that will reuse those sequences are new to the consumer. */
 static void follow_stream(const struct hosted_stream *h, struct consumer *c)
 {
     const struct store_state st = hosted_store_state(h);
@@ -23,8 +24,9 @@ static void follow_stream(const struct hosted_stream *h, struct consumer *c)
         consumer_rewound(c, st.last, js_shard_now(h->shard));
 }
 
-/* A backup does not say which jobs of a work queue a consumer has passed without an ack, after a new filter
- * or a reset. Any job that the backup still holds may be one, so only an ack may remove it. */
+/* Keeps the messages of a restored work queue from being removed just because the consumer has passed them. A
+ * backup does not say which messages a consumer has skipped without an ack, after a new filter or a reset. So
+ * only an ack may remove a message that the backup still holds. */
 static void keep_passed_jobs(const struct hosted_stream *h, struct consumer *c)
 {
     BLOCKING_EXEMPT(SYNC_FOR_LIFECYCLE);

@@ -4,7 +4,8 @@
 #include "jetstream/node/consumers/hosted_consumer.h"
 #include "jetstream/node/hosted/hosted.h"
 
-/* A redelivery that succeeds soon is ordinary, and leaves the info as the Go server has it. */
+/* A message is reported as stuck only after this long. A redelivery that succeeds sooner is ordinary, and
+ * leaves the info the same as the Go server's. */
 #define STUCK_AFTER (10000 * NS_PER_MS)
 
 struct verdict {
@@ -12,11 +13,12 @@ struct verdict {
     struct codec_json_writer *w;
     int64_t wall;
     bool has_problem;
-    uint64_t stuck_seq; /* 0: none */
+    uint64_t stuck_seq; /* The sequence of the stuck message, or 0. */
     int64_t stuck_since;
 };
 
-/* The finding is of this moment, so a problem leaves the info as soon as its cause is gone. */
+/* Writes one finding into the info if it counts as a problem, and notes a stuck message. Findings are made
+ * afresh for each info, so a problem disappears as soon as its cause is gone. */
 static void take(void *ctx, const struct finding *f)
 {
     struct verdict *v = ctx;

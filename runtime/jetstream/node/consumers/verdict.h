@@ -1,7 +1,8 @@
-/* verdict.h: puts the server's judgement of a consumer into the consumer's info.
+/* verdict.h: puts the problems that the server finds with a consumer into the consumer's info.
  *
- * The log, `midge health` and the dashboard show the problems of the server that one asks. The info reaches
- * every user who may read the consumer, from any server of a cluster, so the console shows these.
+ * The log, `midge health` and the dashboard show the problems of the server that is queried. The info reaches
+ * every user who may read the consumer, from any server of a cluster, so the console shows the problems from
+ * the info.
  *
  * Owner thread: the stream's. */
 #ifndef JETSTREAM_NODE_CONSUMERS_VERDICT_H

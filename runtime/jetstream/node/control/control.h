@@ -7,10 +7,12 @@
  *   slow_open.c      stores that a job opens      removal.c           removal of files (removal.h)
  *   preload.c        groups that a job opens      set_aside_watch.c   what is set aside (removal.h)
  *   refill.c         a backup into memory         replica_handover.c  a planned change of leader
- *   review.c         giving way, and balancing
+ *   review.c         yielding and balancing leadership
  *   stranded.c       consumers that leave a replica which gets no messages
  *
- * Owner thread: the stream's loop, unless a comment names another. */
+ * Owner thread: the stream's loop, unless a comment names another.
+ *
+ * Tests: test_cluster_scaling, test_removals, test_large_start */
 #ifndef JETSTREAM_NODE_CONTROL_H
 #define JETSTREAM_NODE_CONTROL_H
 
@@ -21,36 +23,41 @@
 struct consumer_replica;
 struct js_preload;
 
-/* What only this directory and the parts above it know of a hosted stream. */
+/* The part of a hosted stream's state that only this directory and the layers above it use. */
 struct stream_control {
     struct hosted_stream *stream;
 
     /* [API loop] After a final goal `ending` stays set, and `latest` is a final goal or NULL. */
-    const struct js_goal *latest; /* its last goal that opens or ends it; NULL: that is back */
+    /* The last posted goal that opens or ends the stream, or NULL once that goal has returned to the API
+     * loop. */
+    const struct js_goal *latest;
     bool ending;
 
-    /* goal.c and task.c. A stream without an engine has no updates and no running tasks. */
-    const struct js_goal *wanted; /* the newest goal that it has begun, until it has reached that */
-    struct js_goal *updating;     /* those whose update is not durable yet */
+    /* goal.c and task.c use these fields. A stream without an engine has no updates and no running tasks. */
+    /* The newest goal that the stream has begun and not yet reached, or NULL. */
+    const struct js_goal *wanted;
+    struct js_goal *updating; /* The goals whose update is not durable yet. */
     struct js_waiter *running;
     struct js_task_list parked;
 
-    /* The steps of opening. */
-    struct js_preload *preloads;           /* of the deferred tasks */
+    /* These fields belong to the steps of opening. */
+    struct js_preload *preloads;           /* The preloads of the deferred tasks. */
     struct js_store_opening *opened_store; /* the result of a job, until hosted_stream_open takes it */
     struct js_refill *refill;
     struct hosted_stream *predecessor; /* see hosted_stream_start_after; only while the stream is NEW */
-    bool has_remains;                  /* A failed removal may have left the files of that one. */
+    /* A failed removal may have left the predecessor's files in the directory. */
+    bool has_remains;
 
-    /* Its turns. */
-    struct long_task upkeep; /* is queued while the store has a backlog */
-    uint8_t prefetched;      /* queued messages that the last prefetch covers */
+    /* These fields belong to the stream's turns. */
+    struct long_task upkeep; /* Is queued while the store has a maintenance backlog. */
+    uint8_t prefetched;      /* The number of queued messages that the last prefetch covers. */
     bool receiver_full;      /* A direct get met backpressure, so the turn that repeats it is delayed. */
 
-    /* Its end. */
-    struct net_task last; /* frees it; before that, it waits for the predecessor */
-    unsigned pins;        /* see hosted_stream_pin */
-    bool awaits_unpin;    /* `last` has run, and has found the released stream pinned. */
+    /* These fields belong to the end of the stream's lifetime. */
+    /* The task that frees the stream. At the start, it also serves to wait for the predecessor. */
+    struct net_task last;
+    unsigned pins;     /* see hosted_stream_pin */
+    bool awaits_unpin; /* `last` has run, and has found the released stream pinned. */
     struct epoch_node dead;
 };
 
@@ -94,7 +101,7 @@ struct stream *hosted_engine_new(struct hosted_stream *, const struct stream_con
 
 /* ==== stream_turn.c */
 
-/* The functions of a stream's `turn` and of its `box`. */
+/* The callbacks of a stream's `turn` task and of its message queue, `box`. */
 void hosted_stream_on_turn(struct net_task *, struct net_loop *);
 bool hosted_stream_on_message(struct internal_sub *, const struct internal_msg *);
 /* Runs the stream's turn now: commits writes, sends the replies that are due, and continues long work. */
@@ -108,7 +115,8 @@ void hosted_stream_yield_batches(struct hosted_stream *);
 
 /* ==== review.c */
 
-/* Hands over what the shard leads but cannot serve, or what the balancing moves. */
+/* Hands over the leadership of the groups that the shard leads but cannot serve, or that leader balancing
+ * moves. */
 void group_members_review(struct js_shard *);
 
 /* ==== stranded.c */
@@ -149,11 +157,12 @@ bool js_task_look_ahead(struct net_task *);
 /* ==== replica_handover.c: connects both kinds of replica with their handovers (handover/handover.h). */
 
 extern const struct handover_ops stream_handover_ops, consumer_handover_ops;
-/* Returns true if the task's request is not to be served here and now, because the leader changes or has
- * changed. */
+/* Returns true if the task's request must not be served here and now, because the leader is changing or has
+ * changed. The request is then held, or left to the new leader. */
 bool group_member_passes_on(struct hosted_stream *, const struct js_task *);
-/* Returns true if this member has just stepped down, and asks its successor to reply to a copied waiter,
- * which stays the caller's. The successor may have applied that change as a follower. */
+/* Returns true if this member has just stepped down, and has asked its successor to reply to the waiter's
+ * client. The caller keeps the waiter, which has a clone of its task. The successor may have applied that
+ * change as a follower. */
 bool group_member_passes_client(struct group_member *, const struct js_waiter *);
 /* Holds an API request until the group has a leader, unless another server takes care of it. */
 void group_member_await_leader(struct group_member *, const struct internal_msg *);
@@ -185,11 +194,11 @@ enum store_rc hosted_stream_take_store(struct hosted_stream *, const struct stor
  *
  * The tasks of a stream run in order. A task that creates something starts a preload, and waits for it at the
  * head of the stream's queue. Meanwhile the shard looks ahead in that queue, and starts the preloads of the
- * following consumers, too. When its turn comes a task offers its preload, and does what it would have done
- * without one: js_group_open takes what was opened for it, or its error.
+ * following consumers, too. When a task reaches the head it calls js_preload_offer, and then proceeds as it
+ * would without a preload: js_group_open takes what was opened for it, or its error.
  *
- * Invariant: nobody else touches a directory while a preload has it. So no preload starts for a name that is
- * in use, and the look-ahead stops at the first task that may change the stream.
+ * Invariant: no other code touches a directory while a preload has it. So no preload starts for a name that
+ * is in use, and the look-ahead stops at the first task that may change the stream.
  *
  * Owner: the stream's loop. NULL is a preload that has nothing and is finished. */
 
@@ -197,15 +206,16 @@ enum store_rc hosted_stream_take_store(struct hosted_stream *, const struct stor
  * the name is in use, or memory is short: the shard then opens the files itself. */
 struct js_preload *js_preload_consumer(struct hosted_stream *, slice name,
                                        const struct replica_config *group);
-/* The same for the group of a stream. */
+/* Starts to open the Raft group of a stream, like js_preload_consumer. */
 struct js_preload *js_preload_group(struct hosted_stream *, const struct replica_config *group);
 
-/* Returns false if the preload is finished. Otherwise `task`, which is the stream's current one, runs again
- * when it is, and the stream's later tasks wait. */
+/* Returns false if the preload is finished. Otherwise it returns true: `task`, which is the stream's current
+ * one, runs again when the preload finishes, and the stream's later tasks wait. */
 bool js_preload_await(struct js_preload *, struct net_task *task);
-/* The finished preload serves the next opening of its group. */
+/* Makes the finished preload available to the next opening of its group. */
 void js_preload_offer(struct js_preload *);
-/* Closes what nobody took, and sets *preload to NULL. A job that still runs is abandoned. */
+/* Closes the files that no opening has taken, frees the preload, and sets *preload to NULL. A job that still
+ * runs is abandoned. */
 void js_preload_end(struct js_preload **preload);
 
 /* For hosted_stream_defer: starts the preloads of the tasks that wait. */

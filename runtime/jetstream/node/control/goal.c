@@ -96,8 +96,9 @@ static void log_regroup(const struct js_goal *g, const char *what, const struct 
 
 /* ---- removals ---- */
 
-/* Until its removal is durable, a crash brings a consumer of a single server back. An interest stream
- * therefore keeps a durable's backlog so long. In a cluster the meta group's log has the delete already. */
+/* Makes an interest stream keep a durable consumer's backlog until the consumer's removal is durable, because
+ * until then a crash of a single server brings the consumer back. In a cluster the meta group's log has the
+ * delete already. */
 static void hold_backlog(struct js_goal *g, const struct hosted_consumer *c)
 {
     struct stream *s = g->stream->engine;
@@ -112,7 +113,7 @@ static void end_removal(void *ctx)
 {
     struct js_goal *g = ctx;
     if (g->holds_backlog && g->rc == STORE_OK &&
-        hosted_stream_is_open(g->stream)) /* Else retry.c ends the hold. */
+        hosted_stream_is_open(g->stream)) /* After a failure, retry.c ends the hold. */
         stream_hold_retention(g->stream->engine, false);
     free(g->removed_dir);
     g->removed_dir = NULL;
@@ -135,7 +136,7 @@ static void removal_awaited(void *ctx)
     hosted_stream_unpin(h);
 }
 
-/* [job] */
+/* [job] Blocks until the removal of the directory is durable, and stores the result in g->rc. */
 static void await_removal(void *ctx)
 {
     struct js_goal *g = ctx;
@@ -158,7 +159,7 @@ static void confirm_removal(struct js_goal *g)
     g->removed_dir = pending ? strdup(dir) : NULL;
     g->rc = !pending                 ? files_rc(storage_removal_error(n->writer.storage, g->removal_failures))
             : g->removed_dir == NULL ? STORE_NO_MEMORY
-                                     : STORE_CLOSED; /* unless the job runs */
+                                     : STORE_CLOSED; /* The job overwrites this if it runs. */
     g->removal =
         (struct js_open_job){.shard = g->shard, .work = await_removal, .done = removal_awaited, .ctx = g};
     if (g->removed_dir != NULL && g->consumer.len == 0)
@@ -200,7 +201,8 @@ static void open_stream(struct js_goal *g)
     stream_goal_reach(g);
 }
 
-/* The only copy of a stream may have lost its end. The consumer may be NULL. */
+/* Rewinds an R1 consumer that is ahead of its R1 stream, which may have lost its last messages. The consumer
+ * may be NULL. */
 static void rewind_to_stream(const struct hosted_stream *h, const struct hosted_consumer *c)
 {
     uint64_t last = hosted_store_state(h).last;
@@ -226,13 +228,14 @@ static bool regroup_stream(const struct js_goal *g)
     if (leaves && !replica_release(h))
         return false;
     for (size_t i = 0; leaves && i < h->consumers.hosted.count;
-         i++) /* They may have left their groups first. */
+         i++) /* The consumers may have left their Raft groups before the stream did. */
         rewind_to_stream(h, h->consumers.hosted.items[i].value);
     if (g->replica == NULL)
         return true;
     if (!h->lacks_memory && !replica_adopt(h, g->replica, &stream_handover_ops, &why)) {
         log_regroup(g, "replicate", &why);
-        h->lacks_memory = true; /* It may also be the disk. The next maintenance allows another try. */
+        /* The cause may also be the disk. The next maintenance clears the flag and allows another try. */
+        h->lacks_memory = true;
     }
     return h->replica != NULL;
 }
@@ -243,7 +246,8 @@ static void stream_updated(void *ctx, const struct js_failure *failure, uint64_t
     struct hosted_stream *h = g->stream;
     (void)count;
     SLIST_UNLINK(&h->control->updating, g, next_updating);
-    /* A stream gets a configuration only after saving it, and repeats the removals that fail afterwards. */
+    /* The engine applies a configuration only after saving it. If it has the new one, only a removal of
+     * messages has failed, and the engine repeats that. */
     if (failure != NULL && !stream_config_equal(stream_config(h->engine), g->config)) {
         g->failure = *failure;
         reach(g, JS_GOAL_FAILED);
@@ -271,7 +275,8 @@ static bool update_stream(struct js_goal *g)
     stream_set_migrating(h->engine, g->replica != NULL && g->replica->migrating);
     js_quota_set_extra(h, g->replica != NULL && g->replica->extra);
     stream_meta_write(&meta, stream_created(h->engine), g->config);
-    if (codec_out_ok(&meta) || g->post.fn == continue_update) { /* The store has a copy by then. */
+    /* On the second pass the store already has the metadata. */
+    if (codec_out_ok(&meta) || g->post.fn == continue_update) {
         g->next_updating = h->control->updating;
         h->control->updating = g;
         waits = !stream_try_update(h->engine, g->config,
@@ -399,7 +404,8 @@ static void regroup_consumer(const struct js_goal *g)
     if (r != NULL && group_member_stays(&r->member, g->replica))
         return;
     if (g->replica != NULL && !g->founds)
-        (void)remove_asset(g, JS_REMOVAL_LEFT_GROUP); /* It logs a failure, and the log replaces the state. */
+        /* remove_asset logs a failure, and the group's log replaces the state in any case. */
+        (void)remove_asset(g, JS_REMOVAL_LEFT_GROUP);
     else if (r != NULL && !consumer_replica_release(r, &why))
         log_regroup(g, "scale down to one replica", &why);
     else if (r != NULL)
@@ -426,8 +432,8 @@ static void on_saved(void *ctx, enum store_rc rc)
     net_post(g->shard->loop, &g->post);
 }
 
-/* Continues with `next` in a task of its own, when the R1 consumer's changes are durable or g->rc says why
- * not. */
+/* Runs `next` as a separate task once the R1 consumer's changes are durable, or saving them has failed with
+ * g->rc. */
 static void when_saved(struct js_goal *g, void (*next)(struct net_task *, struct net_loop *))
 {
     g->post.fn = next;
@@ -451,7 +457,7 @@ static void consumer_created_durably(struct net_task *task, struct net_loop *l)
         reach(g, JS_GOAL_OPENED); /* A later goal may have dealt with the consumer. */
         return;
     }
-    (void)remove_asset(g, JS_REMOVAL_REQUESTED); /* It logs a failure. */
+    (void)remove_asset(g, JS_REMOVAL_REQUESTED); /* remove_asset logs a failure. */
     fail_to_save(g, JS_GOAL_NOT_OPENED);
 }
 
@@ -467,7 +473,8 @@ static void update_saved_consumer(struct net_task *task, struct net_loop *l)
     if (c == NULL || c->replica != NULL) {
         fail(g, JS_GOAL_ABSENT, JS_ERR_CONSUMER_NOT_FOUND);
     } else if (g->rc != STORE_OK) {
-        (void)hosted_consumer_save_config(c, consumer_config(c->engine), &g->failure); /* It is retried. */
+        /* The store retries a failed write. */
+        (void)hosted_consumer_save_config(c, consumer_config(c->engine), &g->failure);
         fail_to_save(g, JS_GOAL_FAILED);
     } else {
         reach(g,
@@ -491,7 +498,8 @@ static void update_alone(struct js_goal *g, struct hosted_consumer *c)
     }
 }
 
-/* The reply does not wait for an ephemeral consumer's files. */
+/* Opens or creates an R1 consumer. The reply waits for the files of a durable consumer, but not for those of
+ * an ephemeral one. */
 static void open_alone(struct js_goal *g)
 {
     struct hosted_stream *h = g->stream;

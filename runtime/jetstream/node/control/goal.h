@@ -45,14 +45,14 @@ bool stream_goal_reach(struct js_goal *);
 
 enum js_want {
     JS_WANT_RUNNING,   /* It runs with this configuration, and is opened or created if necessary. */
-    JS_WANT_UPDATED,   /* The same, but only if it is open already. */
+    JS_WANT_UPDATED,   /* Like JS_WANT_RUNNING, but only if the asset is open already. */
     JS_WANT_SUSPENDED, /* The stream is closed until its next goal, and its files stay. */
-    JS_WANT_EMPTIED,   /* The same, but js_remove has dealt with its files. */
+    JS_WANT_EMPTIED,   /* Like JS_WANT_SUSPENDED, but js_remove has deleted the files or set them aside. */
     JS_WANT_CLOSED,    /* The stream is closed for good, and its files stay. */
     JS_WANT_REMOVED,   /* It is closed for good, and js_remove has dealt with its files. */
 };
 
-/* The last four come with a failure. */
+/* The last four results also set the goal's `failure`. */
 enum js_goal_result {
     JS_GOAL_OPENED,
     JS_GOAL_UPDATED,
@@ -67,56 +67,63 @@ enum js_goal_result {
  * reached. */
 struct js_goal {
     enum js_want want;
-    slice name;     /* of the stream */
-    slice consumer; /* empty: the goal is for the stream */
+    slice name;     /* The stream's name. */
+    slice consumer; /* The consumer's name, or empty if the goal is for the stream. */
     const struct stream_config *config;
     const struct consumer_config *consumer_config;
     int64_t created;
     slice group;                          /* the group's name in a cluster's assignment of an R1 asset */
     const struct replica_config *replica; /* NULL for an R1 asset */
     slice state;                          /* a restored consumer's initial state, or empty */
-    bool founds;                          /* the group's log begins with what this server has */
-    bool reopens;                     /* the Raft groups that were closed before must release their files */
-    bool advises;                     /* consumers that are created, or go with the stream, send advisories */
-    bool assigned;                    /* it comes from the meta group's table */
-    bool shared;                      /* other servers have the same goal, and one of them may reply */
-    bool revocable;                   /* it is a new creation, which the meta leader takes back if it fails */
-    bool lacks_consumers;             /* the stream's directory may have some besides `consumers` */
-    enum js_removal_reason why;       /* of JS_WANT_EMPTIED and JS_WANT_REMOVED */
+    /* The Raft group's log begins with the data that this server has. */
+    bool founds;
+    bool reopens; /* the Raft groups that were closed before must release their files */
+    /* Advisories are sent for consumers that are created, or deleted with the stream. */
+    bool advises;
+    bool assigned; /* The goal comes from the meta group's table. */
+    bool shared;   /* other servers have the same goal, and one of them may reply */
+    /* The goal creates a new asset, whose assignment the meta leader removes if that fails. */
+    bool revocable;
+    /* The stream's directory may have more consumers than `consumers` lists. */
+    bool lacks_consumers;
+    enum js_removal_reason why;       /* The reason for JS_WANT_EMPTIED and JS_WANT_REMOVED. */
     struct found_consumer *consumers; /* R1 consumers whose files are in the stream's directory; or NULL */
     const char *restored;             /* the directory of the backup that the stream comes from; or NULL */
-    struct js_waiter *client;         /* owned; or NULL */
-    /* [API loop] Is called with the result, unless it is NULL. A client that is still there gets its reply
-     * next. */
+    struct js_waiter *client;         /* The client that waits for the result, or NULL. The goal owns it. */
+    /* [API loop] If not NULL, this function is called with the result. Afterwards `client`, if it is still
+     * set, gets its reply. */
     void (*finished)(struct js_goal *);
     void *ctx;
-    struct { /* is freed with the goal */
+    struct { /* Storage that is freed with the goal. */
         struct stream_config config;
         struct consumer_config consumer_config;
         struct arena *arena;
     } own;
 
-    struct js_account *account; /* js_goal_post sets these four */
+    struct js_account *account; /* js_goal_post sets this field and the next three. */
     uint64_t mark;              /* the serial of the mark that follows an assigned goal (clustered_marks.c) */
     struct hosted_stream *stream;
     struct js_shard *shard;
     enum js_goal_result result;
     struct js_failure failure;
-    enum store_rc rc; /* of closing a stream, or of the disk */
-    bool led;         /* It led what it has updated or removed, or nobody led the latter; so it replies. */
+    enum store_rc rc; /* The result of closing the stream, or a disk error. */
+    /* This server replies, because it led the asset that it updated or removed, or because the removed asset
+     * had no leader. */
+    bool led;
 
     struct js_event ended;
 
-    struct net_task post; /* private, like the rest */
-    /* Ends the steps with OPENED, NOT_OPENED or INTERRUPTED. A start, which takes them itself, sets it. */
+    struct net_task post; /* This field and all that follow are private. */
+    /* Is called with OPENED, NOT_OPENED or INTERRUPTED when the steps of opening end. The server's start,
+     * which runs the steps without posting a goal, sets it itself. */
     void (*opened)(struct js_goal *, enum js_goal_result);
-    enum stream_goal_step step; /* the next one */
-    struct net_task resume;     /* continues them after the preload */
+    enum stream_goal_step step; /* The next step of opening. */
+    struct net_task resume;     /* Continues the steps after the preload. */
     struct js_preload *preload;
-    struct js_open_job removal; /* waits until that is durable */
+    struct js_open_job removal; /* The job that waits until the removal of `removed_dir` is durable. */
     char *removed_dir;
     bool holds_backlog;
-    unsigned removal_failures; /* storage_removal_failures when it began */
+    unsigned removal_failures; /* The value of storage_removal_failures when the goal began. */
     struct js_goal *next_updating;
 };
 
@@ -126,7 +133,8 @@ void js_goal_reconcile(struct net_task *, struct net_loop *);
 /* [stream's loop] Replies to the clients of an open stream, if it leads with its current configuration and
  * its sources have settled. Call it at the end of each turn. */
 void js_goals_reply(struct hosted_stream *);
-/* [stream's loop] Gives a client to the stream or consumer that now runs as it has asked. Takes ownership. */
+/* [stream's loop] Attaches a client to the stream or consumer that now runs as the client requested, and that
+ * will reply to it. Takes ownership of the waiter. */
 void js_goals_add_client(struct hosted_stream *, struct js_waiter *);
 /* [stream's loop] Ends the updates in progress of a stream that has closed, and fails its clients. */
 void js_goals_abandon(struct hosted_stream *);

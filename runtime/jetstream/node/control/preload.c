@@ -2,13 +2,13 @@
 #include "jetstream/node/control/control.h"
 #include "jetstream/raft_groups/group_load.h"
 
-#define LOOK_AHEAD (2 * JS_OPEN_JOBS_MAX) /* tasks */
+#define LOOK_AHEAD (2 * JS_OPEN_JOBS_MAX) /* The number of deferred tasks that the look-ahead examines. */
 
 struct js_preload {
     struct js_open_job job;
-    struct hosted_stream *stream; /* NULL: abandoned */
-    struct js_preload *next;      /* among those of the stream's consumers */
-    slice name;                   /* of the consumer; empty for a stream's group */
+    struct hosted_stream *stream; /* NULL if the preload was abandoned. */
+    struct js_preload *next;      /* The next preload of a consumer of the same stream. */
+    slice name;                   /* The consumer's name, or empty for a stream's group. */
     bool finished, awaited;
     struct js_group_load *group;
 };
@@ -112,7 +112,8 @@ void js_preload_end(struct js_preload **preload)
     if (p == NULL)
         return;
     *preload = NULL;
-    if (p->name.len > 0) /* That of a stream's group may outlive the stream, when the shard stops. */
+    /* The preload of a stream's group is in no list, and may outlive the stream when the shard stops. */
+    if (p->name.len > 0)
         SLIST_UNLINK(&p->stream->control->preloads, p, next);
     p->stream = NULL;
     if (p->finished)

@@ -8,16 +8,17 @@
 #define STEP_BYTES (4u << 20)
 
 struct js_refill {
-    struct store *from; /* NULL: all is there, or it has failed */
+    struct store *from; /* The backup's store. NULL once the copy has finished or failed. */
     struct store *to;
-    uint64_t at, next; /* to be read, and stored */
+    /* The next sequence to read from the backup, and the next one that the memory store expects. */
+    uint64_t at, next;
     enum store_rc rc;
     bool ttl;
     void (*fn)(void *ctx);
     void *ctx;
 };
 
-/* With the same sequences, gaps too. */
+/* Appends a message to the memory store under its original sequence, and skips any gap before it. */
 static enum store_rc copy_message(struct js_refill *f, const struct store_msg *m)
 {
     const struct store_append a = {.seq = m->seq,
@@ -32,7 +33,7 @@ static enum store_rc copy_message(struct js_refill *f, const struct store_msg *m
     return rc == STORE_OK ? store_append(f->to, &a, m->ts, &seq) : rc;
 }
 
-/* STORE_OK: there are more. */
+/* Copies a bounded number of messages. Returns STORE_OK if more remain, and STORE_EOF at the end. */
 static enum store_rc copy_step(struct js_refill *f)
 {
     struct store_msg batch[BATCH];
@@ -65,7 +66,7 @@ static void close_source(struct hosted_stream *h)
 {
     if (h->control->refill->from != NULL)
         store_close(h->control->refill->from,
-                    js_shard_wall(h->shard)); /* whoever restores removes the directory */
+                    js_shard_wall(h->shard)); /* The code that runs the restore removes the directory. */
     h->control->refill->from = NULL;
 }
 
@@ -75,7 +76,7 @@ void js_refill_step(struct hosted_stream *h)
     if (f == NULL || f->from == NULL)
         return;
     f->rc = copy_step(f);
-    if (f->rc == STORE_AGAIN) /* it wakes the stream when it has read more */
+    if (f->rc == STORE_AGAIN) /* The backup's store wakes the stream when it has read more. */
         return;
     if (f->rc == STORE_OK) {
         hosted_stream_wake(h);

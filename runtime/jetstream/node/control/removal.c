@@ -25,8 +25,8 @@ static void log_set_aside(const struct js_node *n, const struct js_removal *r, c
     free(command.ptr);
 }
 
-/* A disk without room for an item must not let the next stream of the name open these files. The directory
- * then gets a name that no asset can have. */
+/* Sets the directory aside. If that fails, as on a full disk, it renames the directory to a name that no
+ * asset can have, so that the next stream of that name does not open these files. */
 static enum store_rc keep(struct js_node *n, const struct js_removal *r, const char *path)
 {
     char id[SET_ASIDE_ID_MAX], beside[DISK_PATH_MAX];
@@ -102,8 +102,8 @@ static enum store_rc delete_consumer(struct js_node *n, const struct js_removal 
     return rc;
 }
 
-/* A consumer at the end of an emptied replica may have followed a purge that the other replicas did not make.
- */
+/* Deletes the state of each R1 consumer whose position is the end of a diverged replica without messages, so
+ * that it starts over. Such a consumer may have followed a purge that the other replicas did not make. */
 static void restart_doubtful_consumers(struct hosted_stream *h)
 {
     const struct store_state st = hosted_store_state(h);
@@ -120,7 +120,8 @@ static void restart_doubtful_consumers(struct hosted_stream *h)
     }
 }
 
-/* If the messages cannot move by themselves, as from another disk, the whole directory goes. */
+/* Sets aside the messages of a diverged replica. If they cannot be moved separately, for example because they
+ * are on another disk, the whole directory is set aside. */
 static enum store_rc empty_diverged(struct js_node *n, const struct js_removal *r, const char *path)
 {
     char id[SET_ASIDE_ID_MAX];

@@ -1,11 +1,12 @@
 /* removal.h: the one way in which a server takes the files of a stream or consumer out of service.
  *
- * The caller gives the reason, and the reason decides. Files are deleted if a request stands behind that, or
- * if they belong to a Raft group that the server has left. Files that only look obsolete are set aside
- * (set_aside.h) and logged with the way back. The same holds for an account and a Raft group.
+ * The caller gives the reason, and the reason decides. Files are deleted if a request asked for that, or if
+ * they belong to a Raft group that the server has left. Files that only look obsolete are set aside
+ * (set_aside.h) and logged with the command that restores them. The same holds for an account and a Raft
+ * group.
  *
- * Call it on the stream's loop if the stream is hosted, and otherwise on the API loop. It waits for the disk.
- */
+ * Call it on the stream's loop if the stream is hosted, and otherwise on the API loop. It waits for the
+ * disk. */
 #ifndef JETSTREAM_NODE_REMOVAL_H
 #define JETSTREAM_NODE_REMOVAL_H
 
@@ -31,19 +32,19 @@ enum store_rc js_remove(struct js_node *, const struct js_removal *);
  * disk unnoticed.
  *
  * The totals are logged at the start and once a day, and monitoring reads them (js_view_set_aside). While
- * there are items, the watch looks every ten seconds whether `midge store discard` has removed one.
+ * there are items, the watch checks every ten seconds whether `midge store discard` has removed one.
  *
  * The functions wait for the disk. */
 
 /* [js_node_new] Lists the items and logs their totals. Returns false on allocation failure. */
 bool js_set_aside_open(struct js_node *);
-/* Start and stop the timer, with the API loop. */
+/* These start and stop the timer, when the API loop starts and stops. */
 void js_set_aside_start(struct js_node *);
 void js_set_aside_stop(struct js_node *);
 /* [after the loops have ended] Frees the watch, if there is one. */
 void js_set_aside_free(struct js_node *);
 
-/* [any worker] Has the items listed again soon. */
+/* [any worker] Makes the API loop list the items again soon. */
 void js_set_aside_changed(struct js_node *);
 /* Returns the items as they were last listed. The list is valid until the end of the turn. */
 const struct set_aside_list *js_set_aside_items(const struct js_node *);

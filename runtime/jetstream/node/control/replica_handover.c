@@ -21,8 +21,8 @@ static bool owes_replies(const struct group_member *m)
 
 /* ---- replies to changes of the configuration ---- */
 
-/* Such a request has the client's description as its headers, and a waiter's `meta_index` and
- * `consumer_count` as its payload. */
+/* A handover request with CLIENT_TAG passes a waiting client to the next leader. Its headers are the client's
+ * description, and its payload is the waiter's `meta_index` and `consumer_count`. */
 enum { CLIENT_TAG = HANDOVER_API_TAG - 1, CLIENT_SIZE = 16 };
 
 bool group_member_passes_client(struct group_member *m, const struct js_waiter *w)
@@ -39,7 +39,8 @@ bool group_member_passes_client(struct group_member *m, const struct js_waiter *
            handover_hold(&m->handover, &l);
 }
 
-/* For a later change than `left_to_leader`, this member has a waiter of its own. */
+/* Takes over a client that the previous leader has passed on. A change later than `left_to_leader` is
+ * ignored, because this member has its own waiter for it. */
 static void take_client(const struct group_member *m, const struct internal_msg *l)
 {
     if (l->data.len != CLIENT_SIZE || get_u64(l->data.ptr) > m->left_to_leader)
@@ -88,7 +89,8 @@ static bool serve_stream(void *ctx, const struct internal_msg *l)
     return pass_to_api(m, l, REQUEST_CONFIRMED) || hosted_stream_serve(m->stream, l);
 }
 
-/* A leader that has not waited for the handover may have stored the message's twin. */
+/* Refuses a request that a handover has held for too long. The outcome of a publish is unknown, because a
+ * leader that did not wait for the handover may have received and stored the same message. */
 static void refuse_for_stream(void *ctx, const struct internal_msg *l)
 {
     const struct group_member *m = ctx;
@@ -163,7 +165,7 @@ const struct handover_ops consumer_handover_ops = {group_of,       consumer_serv
                                                    serve_consumer, refuse_for_consumer, consumer_changed,
                                                    false};
 
-/* ---- both ---- */
+/* ---- streams and consumers ---- */
 
 void group_member_await_leader(struct group_member *m, const struct internal_msg *l)
 {
@@ -191,7 +193,7 @@ bool group_member_passes_on(struct hosted_stream *h, const struct js_task *t)
     if (handover_take_api(&m->handover, &l) != HANDOVER_SERVE)
         return true;
     if ((t->kind == JS_STREAM_PURGE || t->kind == JS_MSG_DELETE) && replica_serves_alone(h->replica)) {
-        leader_wait_add(&m->unled, h->shard, &l); /* These need the log. */
+        leader_wait_add(&m->unled, h->shard, &l); /* A purge or a message delete needs the Raft log. */
         return true;
     }
     /* A stream's members reply to an info request when they have lacked a leader for long. */

@@ -4,7 +4,8 @@
 #include "jetstream/node/control/control.h"
 #include "jetstream/raft_groups/balance.h"
 
-/* A pinned client would lose its pin with the leader. */
+/* Returns whether balancing may move this member's leadership. A consumer with a pinned client stays, because
+ * the client would lose its pin. */
 static bool may_move(const struct group_member *m)
 {
     if (handover_is_active(&m->handover) || !m->handover.ops->serves(m->handover.ctx))
@@ -22,7 +23,7 @@ static void review(struct group_member *m, const struct js_lag *lag, uint32_t le
         return;
     if (js_group_review(c, m->group, lag)) {
         if (m->handover.out.state == HANDOVER_STAYS)
-            (void)handover_begin(&m->handover, 0); /* It leads. */
+            (void)handover_begin(&m->handover, 0); /* The call cannot fail, because this member leads. */
         return;
     }
     const struct raft_status s = js_group_state(m->group);
@@ -31,11 +32,12 @@ static void review(struct group_member *m, const struct js_lag *lag, uint32_t le
     leads[kind]++;
     raft_id to = may_move(m) ? js_balance_take_turn(c, m->group, kind) : 0;
     if (to != 0)
-        (void)handover_begin(&m->handover, to); /* It leads. */
+        (void)handover_begin(&m->handover, to); /* The call cannot fail, because this member leads. */
 }
 
-/* A replica that rests, or whose log has failed, gets no more messages. Its heartbeats would tell a mirror or
- * source that nothing is missing, while the other replicas go on. */
+/* Sends the mirrors and sources that read from this replica to the leader, if the replica is suspended or its
+ * log has failed. Such a replica gets no more messages, so its heartbeats would tell them that nothing is
+ * missing while the other replicas advance. */
 static void check_copiers(struct hosted_stream *h)
 {
     if (replica_group(h) == NULL ||

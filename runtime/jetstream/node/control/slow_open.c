@@ -4,7 +4,7 @@
 #include <errno.h>
 
 #define CACHE ((size_t)16 << 20)
-#define LARGE (UINT64_C(16) << 20) /* bytes of a store's files */
+#define LARGE (UINT64_C(16) << 20) /* A recovery counts as large from this many bytes of files. */
 
 struct js_store_opening {
     struct js_open_job job;
@@ -13,9 +13,10 @@ struct js_store_opening {
     struct file_store_options options;
     struct store_host host;
     struct codec_out meta;
-    struct codec_out names; /* the directory with its NUL, the stream and the account */
+    /* One buffer with the directory's path and its NUL, the stream's name and the account's name. */
+    struct codec_out names;
     struct store *store;
-    enum store_rc rc; /* why there is none; STORE_OK: nobody has tried */
+    enum store_rc rc; /* The error if `store` is NULL, or STORE_OK if the job has not run. */
     void (*fn)(void *ctx);
     void *ctx;
 };
@@ -54,7 +55,8 @@ static void work(void *ctx)
         f->store = NULL;
 }
 
-/* Hands the store to the stream, unless the shard has stopped and released that. */
+/* Hands the opened store to the stream. If the shard has stopped and released the stream, it closes the store
+ * instead. */
 static void finish(void *ctx)
 {
     struct js_store_opening *f = ctx;

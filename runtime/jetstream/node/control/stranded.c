@@ -11,14 +11,16 @@
 #include "jetstream/node/hosted/hosted_log.h"
 #include "jetstream/node/replica/replica.h"
 
-enum { OFFER_EVERY = 32 }; /* reviews, after some offers at doubling intervals */
+/* The number of reviews between offers, once the doubling intervals have reached it. */
+enum { OFFER_EVERY = 32 };
 
 static bool has_failed(const struct js_node *n)
 {
     return js_peer_has_failed(js_node_peer(n, js_cluster_self(n->cluster)));
 }
 
-/* A replica that only catches up is current soon. */
+/* Returns whether this replica gets no messages because of a failure. A replica that is only catching up does
+ * not count, because it will be current soon. */
 static bool is_stuck(const struct hosted_stream *h)
 {
     const struct js_node *n = h->shard->node;

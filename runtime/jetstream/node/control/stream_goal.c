@@ -20,7 +20,8 @@ static void end(struct js_goal *g, enum js_goal_result result)
     g->opened(g, result);
 }
 
-/* Sets aside what the stream's predecessor has left in their directory. Returns false with the failure. */
+/* Sets aside the files that an earlier stream of the same name has left in the directory. Returns false and
+ * sets g->failure on an error. */
 static bool clear_remains(struct js_goal *g)
 {
     const struct js_removal remains = {JS_REMOVAL_NAME_TAKEN,
@@ -81,7 +82,8 @@ static bool open_all(struct js_goal *g)
         return false;
     if (g->replica != NULL && !replica_open(h))
         return js_fail(&g->failure, JS_ERR_INSUFFICIENT_RESOURCES);
-    if (g->restored != NULL && !hosted_source_track(h)) /* for the first Raft snapshot */
+    /* The first Raft snapshot needs the positions of the sources. */
+    if (g->restored != NULL && !hosted_source_track(h))
         return js_fail(&g->failure, JS_ERR_INSUFFICIENT_RESOURCES);
     if (g->lacks_consumers)
         stream_note_unopened(h->engine, SLICE_LIT("*"));

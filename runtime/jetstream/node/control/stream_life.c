@@ -8,7 +8,7 @@
 #include "store/dispose.h"
 #include "store/mem_store.h"
 
-/* Of direct gets, beside what may wait to be stored. */
+/* The room for direct gets in a stream's queue, in addition to the room for publishes. */
 #define GETS_MSGS  100000
 #define GETS_BYTES ((size_t)64 << 20)
 
@@ -24,7 +24,7 @@ struct hosted_stream *hosted_stream_new(struct js_shard *s, struct js_account *a
 {
     JS_ASSERT_API_LOOP(s->node);
     struct {
-        struct hosted_stream stream; /* first */
+        struct hosted_stream stream; /* Must be the first member. */
         struct stream_control control;
     } *both = calloc(1, sizeof *both);
     struct hosted_stream *h = both != NULL ? &both->stream : NULL;
@@ -51,8 +51,8 @@ struct hosted_stream *hosted_stream_new(struct js_shard *s, struct js_account *a
     return h;
 }
 
-/* A power cut may take messages of a replica from its end alone (group_log/stream_group.h),
- * whatever the configuration says: else the replicas would differ. */
+/* Returns the store's sync mode. A replica always syncs, whatever the configuration says: a power cut may
+ * take messages only from the end of its store (group_log/stream_group.h), or the replicas would differ. */
 static enum store_sync sync_of(const struct hosted_stream *h, const struct stream_config *c)
 {
     if (h->replica != NULL)
@@ -128,7 +128,8 @@ static bool is_listed(const struct hosted_stream *h)
     return h->state != HOSTED_STREAM_NEW && h->state != HOSTED_STREAM_RELEASED;
 }
 
-/* A stream that is reopened may have other replicas by now. */
+/* Clears the state of the previous engine, because a stream that is reopened may have other replicas by
+ * now. */
 static void forget_last_engine(struct hosted_stream *h)
 {
     atomic_store(&h->role.leaderless, 0);
@@ -242,7 +243,8 @@ enum store_rc hosted_stream_close(struct hosted_stream *h, bool destroy)
     js_unsubscribe(&h->box, h->account, h->subs.direct, 2);
     (void)hosted_redrive_listen(h, false, HOSTED_TAG_REDRIVE); /* unsubscribing cannot fail */
     hosted_consumers_drop_prepared(h);
-    storage_plug(h->shard->host.port); /* The consumers and the stream share a group. */
+    /* The writes of the consumers and the stream then share one group commit. */
+    storage_plug(h->shard->host.port);
     if (destroy && hosted_stream_is_open(h) && h->dir != NULL && h->shard->node->clustered == NULL)
         known_streams_remove_later(&h->shard->node->root, h->shard->host.port, h->account->name,
                                    slice_str(h->name), h->shard->node->options.log);

@@ -16,7 +16,8 @@ enum { PREFETCH_BATCH = 16 };
 
 /* ---- turns ---- */
 
-/* Offers the stream what it has deferred. Whatever ends such a wait causes a turn of the stream. */
+/* Resumes the queued messages and parked tasks that the stream could not take earlier. Every event that ends
+ * such a wait causes a turn of the stream. */
 static void resume_waiting(struct hosted_stream *h)
 {
     if (stream_ready(h->engine)) {
@@ -53,7 +54,7 @@ void hosted_stream_run(struct hosted_stream *h)
     for (size_t i = 0; h->has_new_clock && i < h->consumers.hosted.count; i++)
         hosted_consumer_wake(h->consumers.hosted.items[i].value);
     h->has_new_clock = false;
-    storage_plug(h->shard->host.port); /* An ack's writes share a group. */
+    storage_plug(h->shard->host.port); /* The writes that an ack causes then share one group commit. */
     if (h->replica == NULL)
         stream_turn(h->engine, now);
     else if (replica_turn(h, now))
@@ -72,8 +73,9 @@ void hosted_stream_run(struct hosted_stream *h)
     resume_waiting(h);
     if (h->shard->checked)
         replica_check_role(h);
+    /* This check runs only in the simulations. */
     assert(!h->shard->loop->env->one_thread || !hosted_stream_is_open(h) ||
-           file_store_violation(stream_store(h->engine)) == NULL); /* in the simulations */
+           file_store_violation(stream_store(h->engine)) == NULL);
 }
 
 void hosted_stream_on_turn(struct net_task *task, struct net_loop *l)
@@ -166,7 +168,7 @@ static void keep_staged(void *handover, const struct stream_message *m)
 {
     const struct internal_msg l = {
         .tag = HOSTED_TAG_PUBLISH, .subject = m->subject, .hdr = m->hdr, .data = m->data};
-    (void)handover_hold(handover, &l); /* Otherwise the batch is refused. */
+    (void)handover_hold(handover, &l); /* If the message cannot be held, its batch is refused. */
 }
 
 void hosted_stream_yield_batches(struct hosted_stream *h)
@@ -174,7 +176,8 @@ void hosted_stream_yield_batches(struct hosted_stream *h)
     stream_yield_batches(h->engine, keep_staged, &replica_member(h)->handover);
 }
 
-/* A copy has no trace, so the stream would store it with a header that starts one for each reader. */
+/* Passes a traced message to the handover, with its trace header disabled. The held clone carries no trace,
+ * so the stream would otherwise store a header that starts a trace for each reader. */
 static enum handover_verdict hand_over_traced(struct handover *handover, const struct internal_msg *l)
 {
     struct headers headers;
@@ -191,7 +194,8 @@ static enum handover_verdict hand_over_traced(struct handover *handover, const s
     return verdict;
 }
 
-/* A message that is only traced must not be stored, which its copy would not show. */
+/* Offers a message to an active handover, and returns the handover's verdict. A trace-only message is always
+ * served here: it must not be stored, and a held clone would not show that. */
 static enum handover_verdict ask_handover(struct hosted_stream *h, const struct internal_msg *l)
 {
     if (h->replica == NULL || l->tag == HOSTED_TAG_DIRECT ||

@@ -13,7 +13,7 @@ bool js_task_configures(const struct js_task *t)
 
 /* ---- returning the result ---- */
 
-/* [stream's loop] */
+/* [stream's loop] Ends a running task, and returns its waiter to the API loop. */
 static void finish(struct js_waiter *w)
 {
     JS_ASSERT_OWNER(w->shard);
@@ -21,7 +21,8 @@ static void finish(struct js_waiter *w)
     if (!codec_out_ok(&w->state) || !codec_out_ok(&w->object) || !codec_out_ok(&w->mirror) ||
         !codec_out_ok(&w->sources) || !codec_out_ok(&w->cluster)) {
         w->state.len = w->object.len = w->mirror.len = w->sources.len = w->cluster.len = 0;
-        /* A goal that was reached gets no reply, because an error would take it out of the catalog. */
+        /* A successful create or update gets no reply at all, because an error reply would remove the asset
+         * from the catalog. */
         w->elsewhere |= js_task_configures(w->task) && !w->failed;
         if (w->with.restore == NULL)
             w->failed = !js_fail(&w->failure, JS_ERR_INSUFFICIENT_RESOURCES);
@@ -58,14 +59,16 @@ static void when_done(void *ctx, const struct js_failure *failure, uint64_t coun
     finish_as(w, failure == NULL);
 }
 
-/* Info tasks also serve lists and the replies to other requests. */
+/* Returns whether the client sent an info request. Info tasks also serve lists and the replies to other
+ * requests. */
 static bool asks_for_info(const struct js_waiter *w)
 {
     return slice_starts(w->task->subject, SLICE_LIT("$JS.API.STREAM.INFO.")) ||
            slice_starts(w->task->subject, SLICE_LIT("$JS.API.CONSUMER.INFO."));
 }
 
-/* Marks an info that may not be current. With `stale_reads: false` it fails the task and returns false. */
+/* Flags the result as stale unless it is `current`, and returns true. With `stale_reads: false` it instead
+ * fails a task whose result is not current, and returns false. */
 static bool accept_info(struct js_waiter *w, bool current)
 {
     if (!current && atomic_load(&w->node->no_stale_reads)) {
@@ -194,7 +197,8 @@ static void report_absence(void *ctx, const struct js_failure *failure, uint64_t
     when_done(ctx, failure != NULL ? failure : &absence, count);
 }
 
-/* A failed write or a crash can bring back a message that was not found. */
+/* Completes a message delete. An error such as "not found" is sent only after the store's writes are durable,
+ * because a failed write or a crash could bring the message back. */
 static void when_deleted(void *ctx, const struct js_failure *failure, uint64_t count)
 {
     struct js_waiter *w = ctx;
@@ -219,7 +223,7 @@ static void delete_message(struct js_waiter *w)
     stream_remove(w->stream->engine, w->task->remove.seq, w->task->remove.erase, when_deleted, w, now_of(w));
 }
 
-/* ---- who leads ---- */
+/* ---- step-down ---- */
 
 static bool hand_over(struct group_member *m, raft_id preferred)
 {
@@ -231,8 +235,8 @@ static void step_down(struct js_waiter *w)
 {
     struct group_member *m = group_member_find(w->stream, w->task->consumer);
     raft_id next;
-    /* A group's only member goes on, as in a scale-up before the others have joined. Only that member could
-     * be elected, and only after an election timeout. */
+    /* The only member of a group stays its leader, as in a scale-up before the others have joined. No other
+     * member could be elected, and electing it again would take an election timeout. */
     finish_as(w, m == NULL || m->group == NULL ||
                      (js_group_choose_successor(w->node->cluster, m->group, &w->task->step_down, &next,
                                                 &w->failure) &&
@@ -254,12 +258,15 @@ static void on_consumer_counted(struct consumer_waiter *waiter, struct hosted_co
         return;
     if (c != NULL)
         (void)hosted_consumer_describe(c, !asks_for_info(w), &w->object); /* finish checks the buffer. */
-    w->elsewhere = waiter->moved; /* as if it had asked a moment later: "not found" would be a lie */
+    /* If the consumer has moved, this server sends no reply, as if the request had come a moment later. "Not
+     * found" would be wrong. */
+    w->elsewhere = waiter->moved;
     finish_as(w, c != NULL || js_fail(&w->failure, JS_ERR_CONSUMER_NOT_FOUND));
 }
 
-/* A mirror or source creates its durable consumer again whenever it has lost track of it. It then expects
- * delivery to restart after the ack floor, with consumer sequence 1. */
+/* Returns whether the task repeats the creation of a mirror's or source's durable consumer. A mirror or
+ * source does that whenever it has lost track of the consumer. It then expects delivery to restart after the
+ * ack floor, with consumer sequence 1. */
 static bool restarts_sourcing(const struct js_task *t, const struct consumer_config *c)
 {
     return c->sourcing && !c->direct &&
@@ -267,7 +274,8 @@ static bool restarts_sourcing(const struct js_task *t, const struct consumer_con
             slice_starts(t->subject, SLICE_LIT("$JS.API.CONSUMER.DURABLE.CREATE.")));
 }
 
-/* Replies with the consumer's info after it has counted what is pending. It may be deleted meanwhile. */
+/* Replies with the consumer's info after the consumer has counted its pending messages. The consumer may be
+ * deleted meanwhile. */
 static void answer_consumer_info(struct js_waiter *w, struct hosted_consumer *c)
 {
     if (restarts_sourcing(w->task, consumer_config(c->engine))) {
@@ -345,7 +353,7 @@ static void on_leader_checked(struct leader_waiter *waiter, enum leader_verdict 
     bool moved =
         w->task->kind == JS_CONSUMER_INFO && hosted_consumer_find(w->stream, w->task->consumer) == NULL;
     if (verdict == LEADER_CLOSED && w->shard->stopped)
-        return;                     /* js_task_abandon ends it */
+        return;                     /* js_task_abandon ends the task. */
     if (verdict == LEADER_CLOSED) { /* the task starts again, and finds what has become of its target */
         DLIST_UNLINK(w, next, link);
         net_post(w->shard->loop, &w->post);
@@ -354,8 +362,9 @@ static void on_leader_checked(struct leader_waiter *waiter, enum leader_verdict 
     }
 }
 
-/* A leader may have been replaced without knowing it. A consumer without replicas of its own depends only on
- * its stream; on a follower of that, hosted_consumer_when_counted waits for the stream's leader. */
+/* Confirms the leadership before it replies to an info request, because a leader may have been replaced
+ * without knowing it. A consumer without replicas of its own depends only on its stream; on a follower of the
+ * stream, hosted_consumer_when_counted waits for the stream's leader. */
 static void check_leader_for_info(struct js_waiter *w)
 {
     struct hosted_stream *h = w->stream;
@@ -372,8 +381,8 @@ static void check_leader_for_info(struct js_waiter *w)
 
 /* ---- posting a task ---- */
 
-/* After a failed write, a store can look empty or hold a part of a batch. These requests then get an error.
- */
+/* Returns false and sets the failure for an info, backup or get request after a failed write, because the
+ * store can then look empty or hold a part of a batch. */
 static bool check_store(struct js_waiter *w)
 {
     enum js_task_kind kind = w->task->kind;
@@ -455,7 +464,7 @@ static bool is_for_leader(const struct js_waiter *w)
            slice_starts(w->task->subject, SLICE_LIT("$JSC."));
 }
 
-/* [stream's loop] */
+/* [stream's loop] Starts a task, or queues it if the stream's task queue is paused. */
 static void run_task(struct net_task *t, struct net_loop *l)
 {
     struct js_waiter *w = (struct js_waiter *)t;

@@ -47,7 +47,7 @@ void hosted_stream_resume(struct hosted_stream *h)
         task->fn(task, h->shard->loop);
     }
     if (!h->tasks.is_paused && !h->awaits_table)
-        hosted_consumers_drop_prepared(h); /* No task is left that could open them. */
+        hosted_consumers_drop_prepared(h); /* No task is left that could open the prepared consumers. */
     if (!h->tasks.is_paused && h->replica != NULL)
         hosted_stream_wake(h); /* It may have reached a mark (clustered_marks.c). */
 }
@@ -90,7 +90,8 @@ void hosted_stream_unpark(struct hosted_stream *h)
 
 /* ---- streams that wait for their shard ---- */
 
-/* A stream that has more tasks than the turn allows goes to the end of the list again. */
+/* Resumes the throttled streams in order, within the turn's budget of tasks. A stream that has more tasks
+ * goes to the end of the list again. */
 static void resume_streams(struct net_task *task, struct net_loop *l)
 {
     struct js_throttle *t = CONTAINER_OF(task, struct js_throttle, resume);
@@ -144,7 +145,7 @@ void js_task_queues_stop(struct js_shard *s)
 /* ---- calls from the API loop ---- */
 
 struct call {
-    struct net_task post; /* first */
+    struct net_task post; /* Must be the first member. */
     void (*fn)(struct hosted_stream *, const struct js_args *);
     struct hosted_stream *stream;
     struct js_shard *shard;

@@ -6,7 +6,7 @@
 #include "jetstream/node/replica/replica.h"
 #include "tier/tier.h"
 
-#define MAINTAINED_MAX 64 /* streams that one tick maintains */
+#define MAINTAINED_MAX 64 /* The most streams that one tick maintains. */
 
 static struct store_status status_of(const struct hosted_stream *h)
 {
@@ -58,7 +58,7 @@ static void visit_stores(struct js_shard *s, int64_t now)
             js_shard_queue_upkeep(s, h);
         tier_watch_disk(hosted_stream_is_open(h) ? stream_tier(h->engine) : NULL);
         if (h->replica != NULL && hosted_stream_is_open(h) && replica_lacks_tier(h->replica))
-            replica_check_lag(h->replica); /* A leader does not check in its turns. */
+            replica_check_lag(h->replica); /* A leader does not check its lag in its own turns. */
     }
 }
 

@@ -32,16 +32,19 @@ struct js_account {
     struct sub *enqueue_sub; /* `ingress` queues through it; it is in no sublist */
     enum js_account_state state;
     atomic_bool has_jetstream;
-    struct names streams;     /* of struct hosted_stream */
-    struct names early;       /* early.c */
-    size_t closing;           /* streams that have yet to close */
-    enum store_rc closing_rc; /* the first error among those that have */
-    struct js_task *purge;    /* completed after the last one has closed */
+    struct names streams; /* of struct hosted_stream */
+    /* The streams that subscribe before their assignments are known; see early.c. */
+    struct names early;
+    size_t closing;           /* The number of streams that have yet to close. */
+    enum store_rc closing_rc; /* The first error of the streams that have closed. */
+    /* The account purge that is completed after the last stream has closed, or NULL. */
+    struct js_task *purge;
     struct js_loader *loader;
     struct js_unrecovered *unrecovered; /* streams on disk that are not open; load.c */
 
     struct account_usage usage;
-    _Atomic int64_t limit_logged; /* when quota.c last logged a refusal by those limits */
+    /* The time at which quota.c last logged a refusal by the account's limits. */
+    _Atomic int64_t limit_logged;
 
     /* What was last reported to the other servers; clustered_usage.c. */
     uint8_t sent_usage[USAGE_REPORT_MAX];
@@ -52,7 +55,7 @@ struct js_account {
 
     struct js_account *next; /* Any thread may follow the list and read the names. */
     size_t name_len;
-    uint8_t name[]; /* its key in js_node.accounts_by_name */
+    uint8_t name[]; /* The account's name, which is the key in js_node.accounts_by_name. */
 };
 
 /* Returns the record of an account, or NULL if this server has never had one of that name. */

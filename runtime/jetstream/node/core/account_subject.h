@@ -11,7 +11,9 @@ static inline struct codec_out js_account_subject(const char *prefix, slice acco
 {
     struct codec_out out = js_out();
     codec_out_put(&out, slice_str(prefix));
-    if (slice_eq_str(account, "PING")) /* It has no other meaning here, and the Go server expects it. */
+    /* The name PING is not escaped: it has no special meaning in these subjects, and the Go server expects it
+     * as it is. */
+    if (slice_eq_str(account, "PING"))
         codec_out_put(&out, account);
     else
         name_put(&out, account, NAME_IN_SUBJECT);

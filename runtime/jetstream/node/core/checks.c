@@ -1,8 +1,8 @@
 #include "jetstream/node/core/node_state.h"
 
-/* A worker installs its own blocking policy when it begins a turn, so the thread's policy identifies the
- * running loop. A loop has none after its last turn. In the simulator it also has none while the completion
- * of a job opens a turn. */
+/* Returns whether the caller runs on the loop. A worker installs its own blocking policy when it begins a
+ * turn, so the thread's policy identifies the running loop. A loop has none after its last turn. In the
+ * simulator it also has none while the completion of a job opens a turn. */
 static bool is_running(const struct net_loop *l)
 {
     struct blocking_policy *policy = blocking_set_policy(NULL);

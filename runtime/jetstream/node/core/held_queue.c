@@ -11,8 +11,9 @@
 #define MIB ((size_t)1 << 20)
 
 static const struct bound {
-    size_t count, bytes; /* of the budget */
-    size_t queue_bytes;  /* of one queue, which always takes its first request; 0: no bound */
+    size_t count, bytes; /* The limits of the whole budget. */
+    /* The limit of one queue, or 0 for none. An empty queue always accepts one request. */
+    size_t queue_bytes;
 } bounds[] = {
     [HELD_EARLY_PULLS] = {.count = SIZE_MAX, .bytes = 256 * KIB},
     [HELD_READS] = {.count = 100000, .bytes = SIZE_MAX, .queue_bytes = 64 * MIB},

@@ -27,7 +27,7 @@ struct held_budget {
 struct held_request {
     struct held_request *next;
     struct held_budget *budget;
-    size_t size;             /* of the allocation */
+    size_t size;             /* The size of the allocation in bytes. */
     struct internal_msg msg; /* a copy without `shown` and `traced`; its slices point into the allocation */
 };
 
@@ -40,7 +40,7 @@ struct held_queue {
  * Returns NULL if the request exceeds a bound of its kind, or on allocation failure. */
 void *held_add(struct held_queue *, struct held_budget *, enum held_kind, size_t struct_size,
                const struct internal_msg *);
-/* These two do the same for a request that its holder keeps outside a queue. */
+/* These work like held_add and held_drop_first for a request that its holder keeps outside a queue. */
 void *held_new(struct held_budget *, enum held_kind, size_t struct_size, const struct internal_msg *);
 void held_free(struct held_request *);
 /* Removes and frees the first request. The queue must not be empty. */

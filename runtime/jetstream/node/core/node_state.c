@@ -3,7 +3,8 @@
 struct js_shard *js_node_next_shard(struct js_node *n)
 {
     JS_ASSERT_API_LOOP(n);
-    return &n->shards[n->placed++ % (n->shard_count - 1)]; /* The last one is the API loop. */
+    /* The last shard is the API loop, and gets no streams. */
+    return &n->shards[n->placed++ % (n->shard_count - 1)];
 }
 
 struct js_account *js_account_find(const struct js_node *n, slice name)

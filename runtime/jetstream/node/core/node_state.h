@@ -6,11 +6,13 @@
  *   writer.c          the storage threads       open_job.c        jobs that open files
  *   held_queue.c      requests that wait        waiter.c          clients that wait
  *   checks.c          assertions                advise.c          advisories about this server
- *   removal_reason.c  why files go              saved_consumer.c  the consumers of a backup
+ *   removal_reason.c  removal causes              saved_consumer.c  the consumers of a backup
  *
  * The options, the directory, the shards, `cluster` and `clustered` do not change after js_node_new, and any
  * thread may read them. Any thread may use the atomic fields and the quota counters. The API loop owns the
- * rest, and calls the functions, unless a comment names another thread. */
+ * rest, and calls the functions, unless a comment names another thread.
+ *
+ * Tests: test_node_checks, test_held_queue, test_js_clock */
 #ifndef JETSTREAM_NODE_NODE_STATE_H
 #define JETSTREAM_NODE_NODE_STATE_H
 
@@ -47,17 +49,18 @@ struct js_restoring {
     int64_t created;
 };
 
-/* What streams need of a cluster's member. Any loop may use it. */
+/* The state of this server's cluster membership that streams need. Any loop may use it. */
 struct js_member {
     char r1_info[512]; /* see js_node_r1_info */
     size_t r1_info_len;
-    atomic_bool is_led;        /* The meta group has a leader, and the goals follow its log. */
-    _Atomic uint64_t barriers; /* counts those that streams have requested; clustered_marks.c */
-    struct ledger catchups;    /* bytes in flight to replicas that are catching up */
-    struct ledger repairs;     /* for repair_sink.hold_slot */
+    atomic_bool is_led; /* The meta group has a leader, and the goals follow its log. */
+    /* The number of barriers that streams have requested; see clustered_marks.c. */
+    _Atomic uint64_t barriers;
+    struct ledger catchups; /* bytes in flight to replicas that are catching up */
+    struct ledger repairs;  /* for repair_sink.hold_slot */
 };
 
-/* recovery/retry.c */
+/* The failed operations that recovery/retry.c repeats. */
 struct js_retries {
     struct js_retry *first;
     struct net_timer timer;
@@ -67,11 +70,13 @@ struct js_retries {
 struct js_node {
     struct js_node_options options; /* its strings are copies in `arena` */
     struct arena *arena;
-    char *dir;                         /* <store directory>/jetstream */
-    struct store_root root;            /* the same directory, for what is not open */
+    char *dir; /* <store directory>/jetstream */
+    /* The same directory as `dir`, for access to the files of assets that are not open. */
+    struct store_root root;
     struct stream_marks *stream_marks; /* NULL on a single server */
     struct volume volume;
-    slice former_server;            /* its name before a rename that was unfinished at the start; or empty */
+    /* This server's name before a rename that was unfinished at the start, or empty. */
+    slice former_server;
     struct js_set_aside *set_aside; /* set_aside_watch.c */
     struct js_writer writer;
     struct js_shard *shards;
@@ -82,8 +87,9 @@ struct js_node {
     struct js_api *api;
     _Atomic(struct js_account *) accounts; /* a list of all; account.h */
     struct names accounts_by_name;
-    unsigned placed;          /* streams assigned to shards so far */
-    atomic_uint open_jobs[2]; /* open jobs that run, on all shards; open_job.c */
+    unsigned placed; /* streams assigned to shards so far */
+    /* The number of running open jobs on all shards, indexed by js_open_job.recovers. */
+    atomic_uint open_jobs[2];
     struct ledger atomic_batches, fast_batches;
 
     /* The current values of the options that a reload may change. */
@@ -94,18 +100,22 @@ struct js_node {
     _Atomic uint64_t max_queued_messages, max_queued_bytes;
     atomic_bool queues_give_way_to_all, pins_settings;
 
-    _Atomic uint64_t mqtt_dropped; /* by the queues of sessions, since the start */
+    /* The number of messages that the queues of MQTT sessions have dropped since the start. */
+    _Atomic uint64_t mqtt_dropped;
 
-    atomic_uint plain_warnings; /* that plain_data.c has logged */
+    atomic_uint plain_warnings; /* The warnings about unencrypted data that plain_data.c has logged. */
     atomic_bool lame_duck;      /* js_node_lame_duck was called */
-    atomic_uint handovers; /* groups whose lead it is handing over, plus one until all of them have begun */
+    /* The number of groups whose leadership this server is handing over, plus one until all handovers have
+     * begun. */
+    atomic_uint handovers;
 
     _Atomic int64_t memory, storage;         /* bytes in use */
     _Atomic int64_t max_memory, max_storage; /* bytes; -1: no limit */
-    _Atomic int64_t limit_logged;            /* when quota.c last logged a refusal by those limits */
-    bool off;                                /* a reload has disabled JetStream */
-    struct js_cluster *cluster;              /* the Raft groups; NULL on a standalone server */
-    struct js_clustered *clustered;          /* clustered.h; NULL on a standalone server */
+    /* The time at which quota.c last logged a refusal by the server's limits. */
+    _Atomic int64_t limit_logged;
+    bool off;                       /* a reload has disabled JetStream */
+    struct js_cluster *cluster;     /* the Raft groups; NULL on a standalone server */
+    struct js_clustered *clustered; /* clustered.h; NULL on a standalone server */
     struct js_member member;
     void (*on_event)(struct js_event *); /* [API loop] events.h */
     struct raft_log_keys log_keys;
@@ -119,13 +129,16 @@ struct js_node {
     bool has_clients; /* the server admits clients */
     struct net_timer progress;
     int64_t began;
-    size_t opening, opened;            /* counts of streams in the store directory */
-    size_t subscribing, opening_large; /* of the opening ones: those without subscriptions, and large ones */
+    size_t opening, opened; /* counts of streams in the store directory */
+    /* Of the streams that are opening: how many have no subscriptions yet, and how many are large
+     * recoveries. */
+    size_t subscribing, opening_large;
 };
 
 /* [API loop] Returns the shard for a new stream. Shards are chosen round-robin. */
 struct js_shard *js_node_next_shard(struct js_node *);
-/* Return the stream of that name that this server hosts, or the one in its catalog, or NULL. */
+/* These look up a stream by name: among the streams that this server hosts, and in its catalog. They return
+ * NULL if there is none. */
 struct hosted_stream *js_node_hosted(const struct js_node *, slice account, slice stream);
 struct meta_stream *js_node_listed(const struct js_node *, slice account, slice stream);
 /* [any] Returns the system account of the current table of accounts, or NULL. */
@@ -179,8 +192,9 @@ void js_advise_server(const struct js_shard *, slice subject, const char *type,
 struct js_args {
     slice name, text;
     int64_t number;
-    const void *identity; /* an object to compare with, which may be freed by then */
-    bool in_order;        /* a call on a stream waits for the stream's earlier tasks (task_queue.c) */
+    /* Only for comparing pointers, because the object may be freed before the call runs. */
+    const void *identity;
+    bool in_order; /* a call on a stream waits for the stream's earlier tasks (task_queue.c) */
 };
 
 /* [any] Calls `fn` on the API loop, with a copy of a stream's name. That stream may be gone by then. */

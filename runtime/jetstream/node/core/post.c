@@ -1,7 +1,7 @@
 #include "jetstream/node/core/node_state.h"
 
 struct call {
-    struct net_task post; /* first */
+    struct net_task post; /* Must be the first member. */
     void (*fn)(struct js_account *, slice stream, const struct js_args *);
     struct js_account *account;
     slice stream;

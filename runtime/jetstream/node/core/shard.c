@@ -6,7 +6,7 @@
 
 #define CACHE_PER_SHARD  ((size_t)8 << 20)
 #define CACHE_SHARDS_MIN 8
-#define CACHE_PART       8 /* of a memory limit, at most */
+#define CACHE_PART       8 /* The read caches take at most 1/CACHE_PART of a memory limit. */
 
 /* ---- one shard ---- */
 
@@ -18,7 +18,7 @@ static void run_poll(struct net_task *task, struct net_loop *l)
     storage_poll(s->host.port);
 }
 
-/* [any] */
+/* [any] Makes the shard's loop collect the completions of the storage threads. */
 static void notify(void *ctx)
 {
     struct js_shard *s = ctx;

@@ -37,7 +37,7 @@ struct js_stream_list {
 /* A shard's state for hosted_stream_throttle. */
 struct js_throttle {
     int64_t turn;   /* the loop's time in the turn that `tasks` counts */
-    unsigned tasks; /* that have run in that turn */
+    unsigned tasks; /* The number of tasks that have run in that turn. */
     struct js_stream_list streams;
     struct net_task resume;
     bool posted; /* `resume` is in the inbox, or running */
@@ -45,9 +45,9 @@ struct js_throttle {
 
 /* How far the goals that a shard has received reach into the meta group's log; clustered_marks.c. */
 struct js_mark {
-    uint64_t serial;  /* counts the shard's marks */
-    uint64_t index;   /* of the meta group's log */
-    uint64_t barrier; /* the last one up to that index */
+    uint64_t serial;  /* The serial number of this mark among the shard's marks. */
+    uint64_t index;   /* An index of the meta group's log. */
+    uint64_t barrier; /* The last barrier in the meta log up to `index`. */
 };
 
 struct js_shard {
@@ -59,22 +59,24 @@ struct js_shard {
     struct net_task poll; /* collects the completions of the storage threads */
     atomic_bool poll_posted;
     struct net_timer tick;
-    int64_t index_bytes;                 /* as the memory budget counts them */
-    struct js_cluster_time cluster_time; /* of its replicated streams */
-    _Atomic int64_t clock_offset;        /* [any] shard.c */
-    int64_t clock_checked;               /* the loop's time in the turn that last measured that offset */
-    struct names zones;                  /* that schedules have named */
-    struct net_timer round;              /* runs the next step of `upkeep` */
-    struct hosted_stream *streams;       /* all that were prepared and are not released */
+    /* The bytes of the shard's subject indexes, as last added to the memory budget. */
+    int64_t index_bytes;
+    struct js_cluster_time cluster_time; /* The cluster's time, which the shard's replicated streams use. */
+    /* [any] The wall clock minus the monotonic clock, in ns; see shard.c. */
+    _Atomic int64_t clock_offset;
+    int64_t clock_checked;         /* the loop's time in the turn that last measured that offset */
+    struct names zones;            /* A cache of the time zones that message schedules have named. */
+    struct net_timer round;        /* runs the next step of `upkeep` */
+    struct hosted_stream *streams; /* All streams that were prepared and are not released. */
     struct hosted_stream *next_maintained;
     struct js_view_walk *walks;       /* iterations over `streams` in progress; view.h */
     struct long_work upkeep;          /* the stores that have a backlog of maintenance */
     bool stopped;                     /* all streams are released, and nothing may be opened */
-    atomic_bool over;                 /* the same, for jobs on other threads */
+    atomic_bool over;                 /* An atomic duplicate of `stopped`, for jobs on other threads. */
     struct js_open_jobs open_jobs[2]; /* indexed by js_open_job.recovers */
     struct js_throttle throttle;
     struct js_stream_list awaiting_groups;
-    struct js_mark mark; /* the last one that it has received */
+    struct js_mark mark; /* The last mark that the shard has received. */
     struct js_mark_watcher *mark_watchers;
 };
 
@@ -82,31 +84,36 @@ struct js_storage_thread {
     struct net_loop *loop;
     struct net_task run;
     atomic_bool posted;
-    _Atomic uint64_t steps;  /* It rises with each finished step, and is odd while the thread works. */
-    uint64_t steps_seen;     /* [API loop] `steps` + 1 at the last check, or 0 if no work waited then */
-    unsigned stalled_checks; /* [API loop] */
+    /* A counter that rises with each finished step, and is odd while the thread works. */
+    _Atomic uint64_t steps;
+    uint64_t steps_seen; /* [API loop] `steps` + 1 at the last check, or 0 if no work waited then */
+    /* [API loop] The number of consecutive checks that found work but no progress. */
+    unsigned stalled_checks;
 };
 
 /* The storage of all shards, with the threads that write and fsync for it. */
 struct js_writer {
-    struct dir_lock lock;          /* on the store directory; taken first (store_dir.c), released last */
+    /* The lock on the store directory. It is taken first (store_dir.c) and released last. */
+    struct dir_lock lock;
     struct store_cache_pool cache; /* the budget that the shards' read caches share */
     struct net_loops *loops;
     struct store_run run;
     bool has_started; /* The start has claimed the store, so its end records a clean stop. */
     struct storage *storage;
-    struct js_storage_thread groups, bulk; /* they call storage_run and storage_run_bulk */
+    /* The threads that call storage_run and storage_run_bulk, respectively. */
+    struct js_storage_thread groups, bulk;
 };
 
-/* Sets aside what an earlier copy has left in the root, which must outlive the writer. Returns false with a
- * message in `err`. */
+/* Checks whether the store directory was copied, and sets aside what an earlier copy has left in it. The root
+ * must outlive the writer. Returns false with a message in `err`. */
 bool js_writer_prepare(struct js_writer *, const struct js_node_options *, const struct store_root *,
                        char err[256]);
-/* After that, starts the storage threads and opens the journal. Returns false with a message in `err`. Call
- * js_writer_close in either case. */
+/* Starts the storage threads and opens the journal, after js_writer_prepare. Returns false with a message in
+ * `err`. Call js_writer_close in either case. */
 bool js_writer_open(struct js_writer *, const struct js_node_options *, char err[256]);
-/* [API loop] Returns at how many calls in a row a storage thread has had work, and had finished no step since
- * the call before. Long work consists of many steps. */
+/* [API loop] Detects a stalled disk. Returns the number of consecutive calls at which a storage thread had
+ * work, but had finished no step since the previous call. Long work consists of many steps, so it does not
+ * look like a stall. */
 unsigned js_writer_check_progress(struct js_writer *);
 /* Joins the threads, closes the journal and unlocks the store directory. Close all shards first. */
 void js_writer_close(struct js_writer *);
@@ -138,7 +145,8 @@ struct js_outgoing {
     slice reply;
     slice hdr;
     slice data;
-    bool calls_api;                     /* It is a request, which alone may reach the JetStream API. */
+    /* The message is a request. Only then may it reach the JetStream API. */
+    bool calls_api;
     bool may_retry;                     /* a subscriber with a full outbox may refuse it for now */
     const struct origin_client *client; /* the requester, for service imports; or NULL */
     const struct account *after;        /* see struct origin; or NULL */
@@ -160,7 +168,7 @@ void js_unsubscribe(struct internal_sub *, struct account *, struct sub **subs, 
 /* Subscribes a service, which runs on the publisher's loop. Returns NULL on allocation failure. */
 struct sub *js_subscribe_service(struct js_shard *, struct account *, struct delivery_service *,
                                  slice subject);
-/* Does the same in a queue group. */
+/* Works like js_subscribe_service, in a queue group. */
 struct sub *js_subscribe_service_in(struct js_shard *, struct account *, const struct delivery_service *,
                                     slice subject, slice queue);
 /* Returns a subscription in no sublist, through which a service queues messages; or NULL on allocation
@@ -176,7 +184,8 @@ struct sub *js_enqueue_sub_new(struct internal_sub *);
  *
  * js_shard_now and js_shard_wall (shard.h) read the clocks. */
 
-/* Measures the offsets again, once in a turn. Returns true if one has changed. */
+/* Measures the offsets of the wall clock and the cluster's time again, at most once in a turn. Returns true
+ * if one has changed. */
 bool js_clock_measure(struct js_shard *);
 
 /* ==== open_job.c: threads that create and open files for a shard.
@@ -191,9 +200,12 @@ bool js_clock_measure(struct js_shard *);
 struct js_open_job {
     struct js_open_job *next;
     struct js_shard *shard;
-    bool recovers; /* It reads a whole store. Such jobs have their own queue, and one place for each shard. */
-    void (*work)(void *ctx); /* runs on another thread, or on the shard if there is none to be had */
-    void (*done)(void *ctx); /* runs on the shard; without `work` if the shard has stopped before that */
+    /* The job reads a whole store. Such jobs have their own queue, and as many run at once as there are
+     * shards. */
+    bool recovers;
+    void (*work)(void *ctx); /* Runs on another thread, or on the shard if no thread is available. */
+    /* Runs on the shard after `work`. If the shard has stopped before the job started, `work` is skipped. */
+    void (*done)(void *ctx);
     void *ctx;
 };
 

@@ -3,7 +3,7 @@
 #define WAITERS_MAX 4096
 
 struct copied_waiter {
-    struct js_waiter waiter; /* first */
+    struct js_waiter waiter; /* Must be the first member. */
     struct js_task task;
     uint8_t bytes[];
 };

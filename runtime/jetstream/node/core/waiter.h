@@ -17,19 +17,21 @@ struct hosted_consumer;
 /* A request that waits for a consumer's count of pending messages. The caller owns it and sets `fn`. */
 struct consumer_waiter {
     struct consumer_waiter *next;
-    uint64_t number; /* identifies its wait for the stream's read index; 0: it has none */
-    bool moved;      /* the consumer has closed on this server, but was not deleted */
-    /* The consumer is NULL if it has closed. */
+    /* Identifies the waiter's wait for the stream's read index, or is 0 if it has no such wait. */
+    uint64_t number;
+    bool moved; /* the consumer has closed on this server, but was not deleted */
+    /* The callback. Its consumer is NULL if the consumer has closed. */
     void (*fn)(struct consumer_waiter *, struct hosted_consumer *);
 };
 
 enum leader_verdict {
-    LEADER_CONFIRMED, /* nobody else had been elected when the wait began */
+    LEADER_CONFIRMED, /* No other leader had been elected when the wait began. */
     LEADER_UNCONFIRMED,
     LEADER_CLOSED, /* the group is being closed; the callback must not use it */
 };
 
-/* Part of the caller's request, which must live until `fn` is called. */
+/* A wait for the confirmation that this server still leads. It is embedded in the caller's request, which
+ * must live until `fn` is called. */
 struct leader_waiter {
     struct leader_waiter *next;
     void (*fn)(struct leader_waiter *, enum leader_verdict);
@@ -42,22 +44,26 @@ struct js_waiters {
 };
 
 struct js_task_extras {
-    struct js_restore *restore; /* a JS_STREAM_CREATE opens its files, and reports to js_restore_opened */
-    struct found_consumer *consumers; /* of that restore */
-    struct js_saved_consumer *saved;  /* of a JS_STREAM_SNAPSHOT: the consumers that other servers may lead */
+    /* The restore whose files a JS_STREAM_CREATE opens, or NULL. The result goes to js_restore_opened. */
+    struct js_restore *restore;
+    struct found_consumer *consumers; /* The consumers of that restore. */
+    /* For a JS_STREAM_SNAPSHOT: the consumers that other servers may lead. */
+    struct js_saved_consumer *saved;
     bool lingers; /* this server is removed from the group, and replies only if it still leads */
 };
 
 struct js_waiter {
-    struct net_task post;   /* first; runs its task on the stream's loop */
-    struct js_event result; /* takes it back to the API loop */
+    struct net_task post;   /* Runs the task on the stream's loop. Must be the first member. */
+    struct js_event result; /* The event that returns the waiter to the API loop. */
     struct js_node *node;
     struct js_task *task;
     struct js_task_extras with;
-    uint64_t consumer_count; /* of the stream on all servers; 0: the stream counts its own */
+    /* The number of the stream's consumers on all servers, or 0 if the stream counts its own. */
+    uint64_t consumer_count;
     bool copied;
-    uint64_t meta_index;          /* of a copied waiter's change, once its goal is reached */
-    struct hosted_stream *stream; /* NULL until it has reached one */
+    /* The meta log index of a copied waiter's change, once its goal is reached. */
+    uint64_t meta_index;
+    struct hosted_stream *stream; /* NULL until the waiter is posted to a stream. */
     struct js_shard *shard;
 
     /* The result; see struct js_task_result. */
@@ -68,7 +74,7 @@ struct js_waiter {
 
     struct consumer_waiter counted;
     struct leader_waiter checked;
-    /* It is in stream_control.running while its task runs. A struct js_waiters uses only `next`. */
+    /* The waiter is in stream_control.running while its task runs. A struct js_waiters uses only `next`. */
     struct js_waiter *next, **link;
 };
 

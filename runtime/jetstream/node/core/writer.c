@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define SMALL_LIMIT (INT64_C(1) << 30) /* of memory, below which the journal has smaller segments */
+#define SMALL_LIMIT (INT64_C(1) << 30) /* Below this memory limit the journal uses smaller segments. */
 
 /* Only the thread itself writes its counter. */
 static void count_steps(struct js_storage_thread *t, uint64_t n)
@@ -17,7 +17,9 @@ static void count_steps(struct js_storage_thread *t, uint64_t n)
 static void run_groups(struct net_task *task, struct net_loop *l)
 {
     struct js_writer *w = CONTAINER_OF(task, struct js_writer, groups.run);
-    epoch_leave(&l->reader); /* The storage reads nothing shared, and a stalled disk shall hold no garbage. */
+    /* The storage reads no shared memory, and a stalled disk must not delay the reclamation of that
+     * memory. */
+    epoch_leave(&l->reader);
     count_steps(&w->groups, 1);
     atomic_store(&w->groups.posted, false);
     while (storage_run(w->storage))
@@ -59,7 +61,7 @@ static void write_now(void *ctx)
     storage_run(((struct js_writer *)ctx)->storage);
 }
 
-/* [any] */
+/* [any] Posts a storage thread's task, unless it is posted already. */
 static void wake(struct js_storage_thread *h)
 {
     if (!atomic_exchange(&h->posted, true))

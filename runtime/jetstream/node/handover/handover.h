@@ -11,14 +11,16 @@
  * While both are subscribed, a request reaches the successor twice. It recognizes the *twin* of a publish by
  * the number that the publisher's server gives it during a handover (delivery/peers.h). Other requests, and
  * publishes through a Go server, an earlier release or a hub, have only their contents. These count only
- * during the overlap, and in doubt a publish is stored twice.
+ * during the overlap, and if they are ambiguous a publish is stored twice.
  *
  * Every wait has a timeout, after which the held requests get an error. The leader steps down at once if a
  * member does not know this protocol, or if no member can succeed it.
  *
  * A handover is part of its host, which is a stream's or a consumer's replica, or the meta group's. The host
  * zeroes it and sets the fields up to `name`. It holds at most the bytes of HELD_HANDOVER in each direction.
- * Owner thread: the loop of the host's Raft group. */
+ * Owner thread: the loop of the host's Raft group.
+ *
+ * Tests: test_planned_sim, test_handover */
 #ifndef JETSTREAM_NODE_HANDOVER_H
 #define JETSTREAM_NODE_HANDOVER_H
 
@@ -50,18 +52,19 @@ struct handover_ops {
 
 enum handover_out {
     HANDOVER_STAYS,
-    HANDOVER_WANTED,   /* It waits until it serves, and the handover that made it the leader has ended. */
-    HANDOVER_DRAINING, /* It has sent OFFER. */
-    HANDOVER_ELECTION, /* It has stepped down. */
-    HANDOVER_BACKLOG,  /* It has received ACCEPT. */
-    HANDOVER_RELAYING, /* It has sent GO. */
+    /* The leader waits until it serves, and until the handover that made it the leader has ended. */
+    HANDOVER_WANTED,
+    HANDOVER_DRAINING, /* The leader has sent OFFER. */
+    HANDOVER_ELECTION, /* The old leader has stepped down. */
+    HANDOVER_BACKLOG,  /* The old leader has received ACCEPT. */
+    HANDOVER_RELAYING, /* The old leader has sent GO. */
 };
 
 enum handover_in {
     HANDOVER_NONE,
     HANDOVER_OFFERED,
     HANDOVER_ACCEPTED,
-    HANDOVER_STARTING, /* It has received GO. */
+    HANDOVER_STARTING, /* The successor has received GO. */
     HANDOVER_LISTENING,
 };
 
@@ -72,18 +75,20 @@ struct handover {
     const struct handover_ops *ops;
     void *ctx;
     struct js_shard *shard;
-    const struct account *account; /* of the requests; NULL for the meta group */
+    const struct account *account; /* The account of the requests, or NULL for the meta group. */
     slice channel;                 /* a subject token that is the same on all members */
-    slice name;                    /* of a consumer, which uses the channel of its stream */
+    /* The consumer's name, or empty. A consumer uses the channel of its stream. */
+    slice name;
 
     struct net_timer timer;
     struct {
         enum handover_out state;
         int64_t deadline;
         uint64_t term;
-        uint64_t index;      /* the end of the log when the host was first drained; 0: it was not */
+        /* The last log index when the host was first drained, or 0 if it has not been drained yet. */
+        uint64_t index;
         raft_id peer;        /* the preferred successor, and after ACCEPT the real one */
-        unsigned candidates; /* members that have not declined */
+        unsigned candidates; /* The number of members that have not declined the offer. */
         struct held_queue held;
         struct held_budget budget;
     } out;
@@ -91,8 +96,8 @@ struct handover {
         enum handover_in state;
         int64_t deadline;  /* in HANDOVER_NONE: when `twins` is emptied */
         int64_t api_until; /* until then, an API request may have a twin */
-        /* A request that arrives before the first time has reached the old leader too. One that arrives after
-         * the second has not, unless its route is slow. */
+        /* A request that arrives before `shared_until` has reached the old leader too. One that arrives after
+         * `overlap_until` has not, unless its route is slow. */
         int64_t shared_until, overlap_until;
         uint64_t term;
         raft_id peer;
@@ -109,7 +114,7 @@ bool handover_subscribe(const struct handover *, struct internal_sub *, struct a
                         uint32_t tag);
 /* Returns the `name` of the handover that a message of the channel is for. */
 slice handover_addressee(const struct internal_msg *);
-/* Handles such a message. Returns false if it has to be offered again after `changed`. */
+/* Handles a message of the channel. Returns false if it has to be offered again after `changed`. */
 bool handover_receive(struct handover *, const struct internal_msg *);
 
 /* ---- events of the host ---- */
@@ -117,10 +122,11 @@ bool handover_receive(struct handover *, const struct internal_msg *);
 /* Begins to hand over, unless that has begun. `preferred` may be 0. Returns false if this member does not
  * lead. */
 bool handover_begin(struct handover *, raft_id preferred);
-/* Hands over if this member leads, and keeps it from being elected. The `chosen` first leader of a new group
- * is elected first, because the others would wait for it. A group's only member goes on. */
+/* Hands over if this member leads, and keeps it from being elected again. If it is `chosen` as the first
+ * leader of a new group, it lets itself be elected first, because the others would wait for it. The only
+ * member of a group keeps leading. */
 void handover_leave(struct handover *, bool chosen);
-/* Call it after each turn of the host. */
+/* Schedules the next step of an active handover. Call it after each turn of the host. */
 void handover_wake(struct handover *);
 /* Relays what it can, and refuses the other requests. */
 void handover_close(struct handover *);
@@ -132,10 +138,11 @@ enum handover_verdict {
 };
 /* Takes a request that only the leader may serve. It is needed only while handover_is_active. */
 enum handover_verdict handover_take(struct handover *, const struct internal_msg *);
-/* Does the same for a request with HANDOVER_API_TAG. After `serve`, such a request passes the API and comes
- * here again, so the first of two twins is served. */
+/* Works like handover_take for a request with HANDOVER_API_TAG. After `serve`, such a request passes through
+ * the API and comes here again, so the first of two twins is served. */
 enum handover_verdict handover_take_api(struct handover *, const struct internal_msg *);
-/* Gives back a request that the host has postponed, while handover_holds. Returns false if it is dropped. */
+/* Holds a request that the host has postponed, for the next leader. Call it only while handover_holds.
+ * Returns false if the request is dropped. */
 bool handover_hold(struct handover *, const struct internal_msg *);
 
 /* ---- queries ---- */

@@ -9,11 +9,11 @@
 
 /* Within this time, every server should have learned of the successor's subscriptions. */
 #define HANDOVER_OVERLAP (150 * NS_PER_MS)
-#define HANDOVER_TIMEOUT (2 * NS_PER_SECOND) /* of each step */
+#define HANDOVER_TIMEOUT (2 * NS_PER_SECOND) /* The timeout of each step of the protocol. */
 
-enum { HANDOVER_STEP = 256 }; /* requests of one queue in one turn */
+enum { HANDOVER_STEP = 256 }; /* The number of requests that one turn serves from one queue. */
 
-/* These values are sent. */
+/* These values are part of the wire format. */
 enum handover_kind {
     KIND_OFFER = 1,
     KIND_DECLINE,
@@ -27,7 +27,7 @@ enum handover_kind {
 struct handover_msg {
     enum handover_kind kind;
     raft_id peer;  /* the sender of a received message, or the receiver */
-    uint64_t term; /* of the old leader */
+    uint64_t term; /* The Raft term of the old leader. */
     const struct internal_msg *request;
 };
 

@@ -2,7 +2,8 @@
 #include "delivery/mapped_reply.h"
 #include "jetstream/node/handover/handover_private.h"
 
-#define TWINS_KEPT (10 * NS_PER_SECOND) /* after END, for an identified request on a slow route */
+/* How long twins are remembered after END, in case an identified request arrives by a slow route. */
+#define TWINS_KEPT (10 * NS_PER_SECOND)
 
 #define TWIN_WAIT (HANDOVER_OVERLAP / 2)
 
@@ -10,22 +11,25 @@ enum { TWINS_MAX = 1 << 20 };
 
 /* ---- twins ---- */
 
-/* The requests with the same number, or without one and with the same contents. */
+/* Counts the arrivals of one request, which can reach the successor both directly and relayed by the old
+ * leader. Requests share an entry if they have the same number, or no number and the same contents. */
 struct twin {
-    struct table_link link;    /* first */
-    uint32_t relayed, served;  /* copies from the old leader that may have a twin */
-    uint32_t arrived, dropped; /* copies from the host's own subscription */
-    uint32_t backlog;          /* copies that the old leader has sent before GO */
-    int64_t backlog_at;        /* when the last of those arrived */
-    int64_t relayed_at;        /* when the last of `relayed` arrived */
+    struct table_link link; /* Must be the first member. */
+    /* The number of relayed arrivals that may have a twin, and how many of those were served. */
+    uint32_t relayed, served;
+    /* The number of arrivals through the host's own subscription, and how many were dropped as twins. */
+    uint32_t arrived, dropped;
+    uint32_t backlog;   /* The number of arrivals that the old leader relayed before GO. */
+    int64_t backlog_at; /* The time of the last arrival in `backlog`. */
+    int64_t relayed_at; /* The time of the last arrival in `relayed`. */
 };
 
 struct relayed_request {
-    struct held_request held; /* first */
+    struct held_request held; /* Must be the first member. */
     bool unpaired;            /* it is counted in `relayed`, and not yet in `served` */
 };
 
-/* A gateway may have given only one of the two copies its prefix. */
+/* Returns the reply subject without a gateway's prefix, which only one of two twins may have. */
 static slice reply_of(const struct internal_msg *m)
 {
     return is_mapped_reply(m->reply) ? slice_from(m->reply, MAPPED_REPLY_LEN) : m->reply;
@@ -37,7 +41,8 @@ static bool is_identified(const struct internal_msg *m)
     return m->number != 0 || slice_starts(reply_of(m), SLICE_LIT("_R_."));
 }
 
-/* The two copies of a request may differ in the hop of a trace. */
+/* Returns the hash by which twins are matched. It leaves out the headers of a traced message, because twins
+ * may differ in the hop of the trace. */
 static uint64_t hash_of(const struct handover *h, const struct internal_msg *m)
 {
     if (m->number != 0)
@@ -53,7 +58,7 @@ static struct twin *find_twin(const struct handover *h, const struct internal_ms
     return h->in.twins.count == 0 ? NULL : (struct twin *)table_first(&h->in.twins, hash_of(h, m));
 }
 
-/* Returns NULL if there is no room. */
+/* Finds or adds the entry for a request. Returns NULL if there is no room. */
 static struct twin *open_twin(struct handover *h, const struct internal_msg *m)
 {
     struct twin *t = find_twin(h, m);
@@ -62,7 +67,8 @@ static struct twin *open_twin(struct handover *h, const struct internal_msg *m)
     return t;
 }
 
-/* Returns whether the host's own copy is one of the relayed requests, and not an equal one.
+/* Returns whether a request from the host's own subscription is the twin of a relayed one, rather than a
+ * separate request with the same contents.
  *
  * The first requests after GO reach only the old leader, and those after the overlap only the successor. By
  * their contents alone, the latter would pass for the twins of the former. `pair` prevents that for a
@@ -89,9 +95,10 @@ static bool drop_if_relayed(struct handover *h, const struct internal_msg *m)
     return true;
 }
 
-/* A request from before GO has a twin, too, if this server has other interest in its subject. For TWIN_WAIT
+/* Returns whether the request is the twin of one that was relayed before GO, and counts it if so. Such twins
+ * occur if this server has other interest in the subject. Within TWIN_WAIT any equal request counts, because
  * the old leader would have relayed a repetition. For the rest of the overlap only a publish with a reply
- * subject counts as a twin, because client libraries use that subject once. */
+ * subject counts, because client libraries use that subject once. */
 static bool drop_if_in_backlog(struct handover *h, const struct internal_msg *m)
 {
     struct twin *t = find_twin(h, m);
@@ -135,7 +142,9 @@ static enum handover_verdict hold_if(struct handover *h, bool leaves, const stru
     return !leaves ? HANDOVER_SERVE : handover_hold(h, m) ? HANDOVER_TAKEN : HANDOVER_FULL;
 }
 
-/* The reply to a step-down has been sent, so the successor has to serve later API requests. */
+/* Returns whether requests must be held for the next leader. For the meta group that begins in
+ * HANDOVER_WANTED: the reply to the step-down has been sent, so the successor has to serve later API
+ * requests. */
 static bool leaves(const struct handover *h)
 {
     return handover_holds(h) || (h->ops->broadcast && h->out.state == HANDOVER_WANTED);
@@ -175,8 +184,9 @@ bool incoming_add(struct handover *h, const struct internal_msg *m)
                     m) != NULL;
 }
 
-/* Without room to recognize its twin, a publish is stored twice. Any other request is dropped, and its client
- * repeats it. */
+/* Queues a relayed request, and records it for the detection of its twin. Returns false if it has to be
+ * offered again. If there is no room for the record, a publish is stored twice; any other request is dropped,
+ * and its client repeats it. */
 static bool take_relayed(struct handover *h, const struct internal_msg *m)
 {
     assert(h->in.state >= HANDOVER_ACCEPTED);
@@ -198,7 +208,8 @@ static bool take_relayed(struct handover *h, const struct internal_msg *m)
     return true;
 }
 
-/* Returns false if the request has to wait. */
+/* Serves a queued request, or holds it if this member is already handing over again. Returns false if the
+ * request has to wait. */
 static bool dispatch(struct handover *h, const struct internal_msg *m)
 {
     if (m->tag == HANDOVER_API_TAG)

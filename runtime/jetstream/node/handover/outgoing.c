@@ -1,7 +1,7 @@
 /* The old leader's side of a handover. */
 #include "jetstream/node/handover/handover_private.h"
 
-enum { RELAY_STEP = 4096 }; /* requests in one turn */
+enum { RELAY_STEP = 4096 }; /* The most requests that one turn relays. */
 
 #define STAYS JS_TO(HANDOVER_STAYS)
 
@@ -31,7 +31,8 @@ static enum delivery_verdict send_to(const struct handover *h, raft_id peer, enu
     return handover_send(h, (struct handover_msg){kind, peer, h->out.term, NULL});
 }
 
-/* A server that is leaving must not be elected again. */
+/* Steps down in favour of the preferred successor. In lame duck mode it also keeps this server from being
+ * elected again. */
 static void step_down(struct handover *h)
 {
     struct raft_group *g = h->ops->group(h->ctx);
@@ -59,7 +60,8 @@ static unsigned send_to_members(const struct handover *h, const struct raft_stat
     return all ? available : 0;
 }
 
-/* Relaying has failed, or has not begun. Returns the number of requests that got an error. */
+/* Ends the held requests after relaying has failed or has not begun. If this member `leads` again, it queues
+ * them to be served; otherwise it refuses them. Returns the number of refused requests. */
 static size_t end_held(struct handover *h, bool leads)
 {
     size_t refused = 0;
@@ -78,7 +80,7 @@ static void finish(struct handover *h)
     assert(h->out.state != HANDOVER_STAYS);
     const struct raft_status s = js_group_state(h->ops->group(h->ctx));
     if (h->out.state >= HANDOVER_BACKLOG)
-        (void)send_to(h, h->out.peer, KIND_END); /* Otherwise the successor's wait times out. */
+        (void)send_to(h, h->out.peer, KIND_END); /* If END is lost, the successor's wait times out. */
     else
         (void)send_to_members(h, &s, KIND_END);
     size_t refused = end_held(h, s.role == RAFT_LEADER && h->out.state <= HANDOVER_ELECTION);
@@ -150,7 +152,8 @@ void handover_leave(struct handover *h, bool chosen)
         js_group_event(g, (struct raft_event){.type = RAFT_EV_STOP});
 }
 
-/* Sources and retention go on proposing, so only the entries of the accepted requests are awaited. */
+/* Returns whether all accepted requests are complete. It waits only for the log entries that existed when the
+ * host was first drained, because sources and retention keep proposing. */
 static bool is_drained(struct handover *h, const struct raft_status *s)
 {
     if (!h->ops->is_drained(h->ctx))
@@ -160,7 +163,7 @@ static bool is_drained(struct handover *h, const struct raft_status *s)
     return s->processed >= h->out.index;
 }
 
-/* Returns whether no request is left. */
+/* Relays up to `most` held requests to the successor. Returns whether none is left. */
 static bool relay(struct handover *h, size_t most)
 {
     size_t sent = 0;
@@ -213,8 +216,9 @@ void outgoing_turn(struct handover *h, const struct raft_status *s)
         h->ops->changed(h->ctx);
 }
 
-/* A hub sends to the old leader until it has heard of the successor. The successor waits for END no longer
- * than HANDOVER_TIMEOUT. */
+/* Returns how long the old leader stays subscribed after LISTENING. The time grows with the round trip to a
+ * hub, which sends to the old leader until it learns of the successor. It is capped, because the successor
+ * waits for END no longer than HANDOVER_TIMEOUT. */
 static int64_t overlap(const struct handover *h)
 {
     int64_t wanted = HANDOVER_OVERLAP + (h->account != NULL ? 2 * atomic_load(&h->account->hub_rtt) : 0);

@@ -6,7 +6,9 @@
  *   hosted_mqtt.c        the queues of MQTT sessions      plain_data.c   warnings of readable data
  *   hosted_latency.c     the time until an ack
  *
- * Owner thread: the stream's loop, unless a comment names another. */
+ * Owner thread: the stream's loop, unless a comment names another.
+ *
+ * Tests: test_cluster_usage, test_mqtt_quotas, test_stream_copies */
 #ifndef JETSTREAM_NODE_HOSTED_H
 #define JETSTREAM_NODE_HOSTED_H
 
@@ -16,7 +18,7 @@
 /* ==== hosted_mqtt.c: runs the queues of MQTT sessions (mqtt_queues/queues.h) in $MQTT_msgs. For any other
  * stream the functions do nothing and succeed. */
 
-/* Call it for a new engine. It and the next return false on allocation failure. */
+/* Call it for a new engine. This function and hosted_queues_listen return false on allocation failure. */
 bool hosted_queues_open(struct hosted_stream *);
 /* Subscribes the stream's queue to the requests while it leads. */
 bool hosted_queues_listen(struct hosted_stream *, bool leads, uint32_t tag);
@@ -45,7 +47,8 @@ void js_ingest_dequeued(struct hosted_stream *, const struct internal_msg *);
 /* Returns true if the memory limit allows the leader no more proposals in flight. Publishes then stay queued.
  */
 bool js_ingest_awaits_commits(const struct hosted_stream *);
-/* Records what the receivers of a republished message have charged for it (delivery/pacing.h), in ns. */
+/* Records the pacing delay, in ns, that the receivers of a republished message have imposed
+ * (delivery/pacing.h). */
 void js_ingest_note_republish(struct hosted_stream *, int64_t cost);
 
 /* ==== ingest.c: adds a stream's event to a message trace (docs/spec/jetstream-semantics.md, section 20).
@@ -93,7 +96,7 @@ enum js_error js_quota_stage(void *stream, int64_t bytes);
 
 /* Starts or runs the engine. The leader calls it at the end of each turn of the stream. */
 void hosted_source_turn(struct hosted_stream *, int64_t now);
-/* Offers the stream the origin's message again that it could not take. */
+/* Offers the stream again a message of the origin that the stream could not take earlier. */
 void hosted_source_resume(struct hosted_stream *);
 /* Extends its subscriptions to the account's current imports, after a reload. */
 void hosted_source_reload(struct hosted_stream *);
@@ -106,7 +109,8 @@ bool hosted_source_is_settled(struct hosted_stream *);
 void hosted_source_write(struct hosted_stream *, struct codec_out *mirror, struct codec_out *sources);
 /* Makes a follower track the positions of its current sources. Returns false on allocation failure. */
 bool hosted_source_track(struct hosted_stream *);
-/* Returns how to serve a get of the stream itself, which is not current in a mirror that copies nothing. */
+/* Returns whether a get of the stream itself is current, stale or refused. It is not current in a mirror that
+ * is not receiving from its origin. */
 enum get_freshness hosted_source_freshness(const struct hosted_stream *);
 /* Asks the origins to delete this stream's consumers. Call it before closing a stream that is deleted. */
 void hosted_source_leave(struct hosted_stream *);
@@ -133,8 +137,8 @@ bool hosted_redrive_send(struct hosted_stream *, const struct consumer_message *
  * The stream's history does not depend on these files. A memory stream writes none, and reads those of the
  * backup that it is restored from. Failures are logged. */
 
-/* Reads a file in the stream's directory. A missing or unreadable one counts as empty. Returns only the
- * errors that may pass, such as a lack of memory. */
+/* Reads a file in the stream's directory. A missing or unreadable one counts as empty. Returns only transient
+ * errors, such as a lack of memory. */
 enum store_rc hosted_file_read(const struct hosted_stream *, const char *name, uint64_t max,
                                struct byte_buf *);
 /* Gives the engine its history, before stream_open. Closes the store after an error. */

@@ -5,8 +5,9 @@
 #include "store/source_table.h"
 #include "store/storage_edit.h"
 
-#define FILE_MAX       (UINT64_C(1) << 32)
-#define SAVE_INTERVAL  (120 * NS_PER_SECOND) /* and a second more for each BYTES_A_SECOND */
+#define FILE_MAX (UINT64_C(1) << 32)
+/* The interval between checkpoints. It grows by a second for each MiB written. */
+#define SAVE_INTERVAL  (120 * NS_PER_SECOND)
 #define BYTES_A_SECOND (1u << 20)
 
 static const char *const file_names[CHECKPOINT_FILES] = {[CHECKPOINT_IDS] = "ids.db",
@@ -33,7 +34,8 @@ enum store_rc hosted_file_read(const struct hosted_stream *h, const char *name, 
     return store_error_is_transient(rc) ? rc : STORE_OK;
 }
 
-/* The Go server's files are edits of the journal, and ids.db is not. */
+/* Removes a checkpoint file. The Go server's two files are written through the journal, so their removal is
+ * journaled too; ids.db is not. */
 static void remove_file(const struct hosted_stream *h, enum checkpoint_file file)
 {
     char path[DISK_PATH_MAX];
@@ -47,7 +49,8 @@ static void remove_file(const struct hosted_stream *h, enum checkpoint_file file
     warn(h, "remove", path, files_rc(storage_edit_later(h->shard->host.port, h->dir, &edits)));
 }
 
-/* A file that is ahead of the store must go, because other messages will get its sequences. */
+/* Returns whether a checkpoint file covers sequences beyond the store's last. Such a file must be removed,
+ * because other messages will get those sequences. */
 static bool is_ahead(enum checkpoint_file file, slice bytes, uint64_t last)
 {
     struct side_reader r;
@@ -81,7 +84,8 @@ enum store_rc hosted_checkpoint_load(struct hosted_stream *h, struct store *stor
     return rc;
 }
 
-/* Returns false if the content is not known now. ids.db has a checksum, so it needs no fsync. */
+/* Writes one checkpoint file. Returns false if its content is not known now. ids.db has a checksum, so it
+ * needs no fsync. */
 static bool save(struct hosted_stream *h, enum checkpoint_file file)
 {
     char path[DISK_PATH_MAX];
@@ -89,7 +93,7 @@ static bool save(struct hosted_stream *h, enum checkpoint_file file)
     if (!files_path(path, h->dir, file_names[file]) ||
         !stream_checkpoint_write(h->engine, file, js_shard_now(h->shard), &bytes))
         return false;
-    js_plain_note_files(h); /* An update may have added them. */
+    js_plain_note_files(h); /* An update of the stream may have added files with readable data. */
     if (bytes.failed)
         warn(h, "write", path, STORE_NO_MEMORY);
     else if (bytes.len > 0 && file == CHECKPOINT_IDS)

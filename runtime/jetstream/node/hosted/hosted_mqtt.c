@@ -14,7 +14,7 @@
 #include <midge/subject.h>
 
 #define START_POLL (100 * NS_PER_MS)
-/* A larger disk counts as this large, so that the queues give way only in its last 64 MiB. */
+/* A larger disk counts as this large, so that the session queues drop messages only in its last 64 MiB. */
 #define DISK_LIMIT_MAX (UINT64_C(640) << 20)
 
 #define REPORT_FRESH (2 * NS_PER_SECOND)
@@ -31,18 +31,21 @@ struct peer_share {
 
 struct hosted_queues {
     struct queues *engine;
-    struct sub *requests; /* NULL on a follower */
+    struct sub *requests; /* The subscription for the requests to the queues, or NULL on a follower. */
     struct net_timer timer;
-    uint64_t dropped;   /* messages, since the stream was opened */
-    uint64_t disk_size; /* 0: not known */
-    /* The shares of the replicas' servers, when they were last updated, and the stream's size then. */
+    uint64_t dropped;   /* The number of messages dropped since the stream was opened. */
+    uint64_t disk_size; /* The disk's size in bytes, or 0 if it is not known yet. */
+    /* The storage that this stream can use on each replica's server, the time of the last sample, and the
+     * stream's size at that time. */
     struct peer_share shares[SHARES_MAX];
     int64_t sampled_at, sampled_bytes;
-    int64_t earlier_growth; /* that the shares had yet to show when a member returned or got another limit */
+    /* The account's growth that the shares did not reflect yet when a member returned or got another
+     * limit. */
+    int64_t earlier_growth;
     /* On an edge server: the filters for which the hub is to send messages. */
     struct table wants;
     int64_t renew_at;
-    size_t consumers; /* at the last renewal */
+    size_t consumers; /* The number of the stream's consumers at the last renewal. */
 };
 
 static void reply(void *ctx, slice to, slice data)
@@ -107,7 +110,8 @@ static int64_t shown_growth(const struct hosted_queues *q, int64_t growth)
     return growth;
 }
 
-/* Adds who has taken the room. `used` are the bytes of all streams on this server. */
+/* Returns `room` with the usage of the account's other streams and of other accounts filled in. `used` is the
+ * bytes of all streams on this server. */
 static struct queues_room with_usage(const struct hosted_stream *h, struct queues_room room, int64_t used)
 {
     const struct account_usage *u = &h->js_account->usage;
@@ -120,7 +124,8 @@ static struct queues_room with_usage(const struct hosted_stream *h, struct queue
         room.growth = growth.in_quota;
     } else {
         uint64_t all = used > 0 ? (uint64_t)used : 0, own = account_usage_local(u, USAGE_ALL, c->storage);
-        own = own < all ? own : all; /* A tier counts for the account. */
+        /* The account's usage can exceed the server's, because it includes tiered storage. */
+        own = own < all ? own : all;
         room.own = without(own, h->quota.bytes);
         room.foreign = all - own;
         room.growth = growth.here;
@@ -138,20 +143,22 @@ static struct queues_room room(void *ctx)
     bool memory = c->storage == STORE_MEMORY;
     int64_t limit = atomic_load_explicit(memory ? &n->max_memory : &n->max_storage, memory_order_relaxed);
     int64_t used = atomic_load_explicit(memory ? &n->memory : &n->storage, memory_order_relaxed);
-    used -= memory ? 0 : tier_service_cached(n->options.tier); /* The tier's cache gives way. */
+    /* The tier's cache does not count, because it is evicted when messages need the room. */
+    used -= memory ? 0 : tier_service_cached(n->options.tier);
     struct queues_room server = {.limit = limit > 0 ? (uint64_t)limit : 0,
                                  .free = limit > used ? (uint64_t)(limit - used) : 0},
-                       account = {.quota = 1 /* with_usage finds out which */};
+                       account = {.quota = 1 /* with_usage replaces this with the actual quota. */};
     account.free =
         account_usage_room(&h->js_account->usage, usage_tier(c->num_replicas), c->storage, &account.limit);
     const struct queues_room quota = nearer(account, server), disk = memory ? quota : room_on_disk(h);
-    /* The queues go by the free share of a limit. */
+    /* The queues use the limit of which the smaller fraction is free. */
     bool disk_is_nearer =
         disk.limit > 0 && (double)disk.free * (double)quota.limit <= (double)quota.free * (double)disk.limit;
     return with_usage(h, disk_is_nearer ? disk : quota, used);
 }
 
-/* A server that other streams have filled would gain nothing from dropped messages, so it has no share. */
+/* Returns how much of a server's limit this stream can use. A server that other streams have filled has no
+ * share, because dropping queued messages would gain it nothing. */
 static struct queues_share share_of(int64_t limit, int64_t used, int64_t own)
 {
     int64_t others = used > own ? used - own : 0;
@@ -160,8 +167,9 @@ static struct queues_share share_of(int64_t limit, int64_t used, int64_t own)
                : (struct queues_share){0, 0};
 }
 
-/* A peer's report includes its replica, so it is compared with this one when it arrives. With a tier it also
- * includes a cache of unknown size.
+/* Updates the shares of the other replicas' servers. A peer's reported usage includes its replica, so this
+ * replica's size is subtracted when the report arrives. With a tier the report also includes a cache of
+ * unknown size.
  *
  * What the account has added before a member got its limit has not taken that member's room. */
 static void sample_shares(struct hosted_stream *h, const struct raft_group *g, int64_t now)
@@ -198,8 +206,9 @@ static void sample_shares(struct hosted_stream *h, const struct raft_group *g, i
     q->sampled_bytes = h->quota.bytes;
 }
 
-/* Returns no share if other accounts hold more than half of its server's limit, since the queues do not give
- * way to those. The account's other streams have at most `own` bytes there. */
+/* Returns the share, or no share if other accounts hold more than half of its server's limit, since the
+ * queues do not drop messages for other accounts. The account's other streams have at most `own` bytes on
+ * that server. */
 static struct queues_share unless_crowded(const struct js_node *n, struct queues_share s, uint64_t own)
 {
     bool is_crowded = s.usable + own < s.limit / 2 && !atomic_load(&n->queues_give_way_to_all);
@@ -229,7 +238,8 @@ static struct queues_share smallest_share(void *ctx, uint64_t at_least)
     return least;
 }
 
-/* A server without JetStream counts too, since it may serve MQTT clients. */
+/* Returns an online server whose release lacks the session queues, or NULL. A server without JetStream counts
+ * too, since it may serve MQTT clients. */
 static const struct js_peer *find_older(const struct js_cluster *c)
 {
     const struct js_peers *peers = c != NULL ? js_cluster_peers(c) : NULL;
@@ -240,7 +250,8 @@ static const struct js_peer *find_older(const struct js_cluster *c)
     return NULL;
 }
 
-/* A peer that has sent no statistics yet may just have started. */
+/* Returns the name of a server that lacks the session queues, or an empty slice. A peer that has sent no
+ * statistics yet is not named, because it may just have started. */
 static slice older_server(void *ctx)
 {
     const struct js_peer *p = find_older(((const struct hosted_stream *)ctx)->shard->node->cluster);
@@ -288,7 +299,8 @@ static void warn(void *ctx, const char *line)
 
 /* ---- the interest of an edge server ---- */
 
-/* The next renewal repairs an allocation failure. */
+/* On an edge server, registers or renews interest in a subject, so that the hub sends its messages. After an
+ * allocation failure the next renewal registers it. */
 static void want(void *ctx, slice subject)
 {
     struct hosted_stream *h = ctx;
@@ -299,7 +311,8 @@ static void want(void *ctx, slice subject)
         w->used_at = h->queues->renew_at;
 }
 
-/* The filter of a session also needs its retained values while the client is away. */
+/* Registers interest in a session's filter, and in the retained values for it, which the session also needs
+ * while its client is offline. */
 static void want_filter(void *ctx, slice subject)
 {
     struct byte_buf retained = {0};
@@ -387,8 +400,8 @@ bool hosted_queues_take(struct hosted_stream *h, const struct stream_message *m,
     return h->queues == NULL || !hosted_stream_leads(h) || queues_request(h->queues->engine, m, now);
 }
 
-/* A stream that was created without a domain also matches the records of the domains beyond its leaf links.
- */
+/* Returns whether the subject is that of a session record of another domain. A $MQTT_sess stream that was
+ * created without a domain also matches the records of the domains beyond its leaf links. */
 static bool is_foreign_record(const struct hosted_stream *h, slice subject)
 {
     const struct codec_json_strings *own = &stream_config(h->engine)->subjects;
@@ -422,7 +435,8 @@ static bool takes_reserve(struct hosted_stream *h, const struct stream_message *
         return false;
     const struct queues_room left = room(h);
     uint64_t reserve = left.limit / 100, size = m->subject.len + m->hdr.len + m->data.len;
-    /* Copies leave the site a fifth of its store, or half of what other streams have left. */
+    /* Retained values of other domains must leave this site a fifth of its store, or half of what other
+     * streams have left. */
     if (left.limit > 0 && left.free < left.limit / 5 + size &&
         left.free < (uint64_t)h->quota.bytes + 2 * size && is_new_copy(h, m)) {
         log_limited_key(

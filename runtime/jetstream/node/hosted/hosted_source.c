@@ -7,25 +7,30 @@
 
 #include "base/array.h"
 
-/* What may wait to be stored. The origin sends at most a window of flow control for each source. */
+/* The limits of the queue of messages that wait to be stored. The origin sends at most one flow control
+ * window for each source. */
 #define WAITING_MSGS  ((size_t)1 << 20)
 #define WAITING_BYTES ((size_t)1 << 30)
-#define TAG_DIRECT    UINT32_MAX  /* above those of sourcing */
+#define TAG_DIRECT    UINT32_MAX  /* A tag above all those that the sourcing engine uses. */
 #define ORIGIN        "origin.db" /* written by releases up to 0.3.0 */
 #define IDENTITY_MAX  64
-#define ASKED_MAX     NS_PER_SECOND       /* ns */
-#define YOUNG         (5 * NS_PER_SECOND) /* ns: a stream of that age was just created, not restarted */
+/* The longest that a reply waits for the origins to settle, in ns. */
+#define ASKED_MAX NS_PER_SECOND
+/* A stream younger than this counts as just created rather than restarted. */
+#define YOUNG (5 * NS_PER_SECOND)
 
 struct hosted_source {
-    struct internal_sub box; /* first */
+    struct internal_sub box; /* Must be the first member. */
     struct hosted_stream *stream;
-    struct sourcing *engine; /* NULL: it has ended */
+    struct sourcing *engine; /* NULL after the source was closed. */
     struct net_timer timer;
-    struct sub **subs; /* of the engine */
+    struct sub **subs; /* The subscriptions of the sourcing engine. */
     size_t sub_count, sub_cap;
-    struct sub *direct[2]; /* of the origin's direct gets */
-    size_t origin_len;  /* of the name in them, which queued gets need after an update has ended the mirror */
-    int64_t configured; /* monotonic: when its origins last changed */
+    struct sub *direct[2]; /* The subscriptions for the direct gets that are addressed to the origin. */
+    /* The length of the origin's name in those subjects. Queued gets still need it after an update has ended
+     * the mirror. */
+    size_t origin_len;
+    int64_t configured;    /* monotonic: when its origins last changed */
     struct net_timer poll; /* for hosted_source_is_settled */
 };
 
@@ -82,8 +87,8 @@ void hosted_source_reload(struct hosted_stream *h)
     JS_ASSERT_OWNER(h->shard);
     struct hosted_source *s = h->source;
     for (size_t i = 0; s != NULL && i < s->sub_count; i++) {
-        if (!internal_sub_follow(&s->box, h->account,
-                                 s->subs[i])) /* it then receives nothing, and requests a new consumer */
+        /* The source then receives nothing, and requests a new consumer. */
+        if (!internal_sub_follow(&s->box, h->account, s->subs[i]))
             log_err(h->shard->node->options.log, "out of memory: stream %s misses its origin", h->name);
     }
 }
@@ -91,7 +96,7 @@ void hosted_source_reload(struct hosted_stream *h)
 static void on_time(void *ctx)
 {
     struct hosted_source *s = ctx;
-    hosted_stream_wake(s->stream); /* whose turn runs it */
+    hosted_stream_wake(s->stream); /* The stream's turn runs the sourcing engine. */
 }
 
 static void wake_at(void *ctx, int64_t at)
@@ -117,7 +122,8 @@ static enum get_freshness when_stale(const struct hosted_stream *h)
     return atomic_load(&h->shard->node->no_stale_reads) ? GET_REFUSED : GET_STALE;
 }
 
-/* A site reads its mirror in order to work while the origin is away, so those gets are never refused. */
+/* The gets of a mirror that is cut off are stale but never refused, because a site reads its mirror in order
+ * to keep working while the origin is unreachable. */
 enum get_freshness hosted_source_freshness(const struct hosted_stream *h)
 {
     return sourcing_has_stopped(h->engine)  ? when_stale(h)
@@ -125,7 +131,8 @@ enum get_freshness hosted_source_freshness(const struct hosted_stream *h)
                                             : GET_CURRENT;
 }
 
-/* A mirror that could only refuse leaves the gets to the others in the queue group. */
+/* Returns how the mirror serves its origin's direct gets. A mirror that could only refuse them serves none,
+ * which leaves them to the other members of the queue group. */
 static enum mirror_service service_of(const struct hosted_source *s)
 {
     const struct stream_config *c = stream_config(s->stream->engine);
@@ -217,7 +224,8 @@ static struct hosted_source *make(struct hosted_stream *h, int64_t now)
     return s;
 }
 
-/* An update may just have given the stream its first source. */
+/* Returns the stream's hosted source, or NULL. On a leader it first starts the source if necessary, because
+ * an update may just have given the stream its first one. */
 static struct hosted_source *started(struct hosted_stream *h)
 {
     if (h->source == NULL && hosted_stream_leads(h))

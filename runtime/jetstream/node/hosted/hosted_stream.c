@@ -116,7 +116,7 @@ static struct sub *take_known(struct known_sub *known, size_t count, slice subje
     return sub;
 }
 
-/* The replicas of a stream and its mirrors share the requests in one queue group. */
+/* The replicas of a stream and its mirrors share the direct gets in one queue group. */
 bool hosted_direct_subscribe(struct hosted_stream *h, struct internal_sub *box, struct sub *subs[2],
                              slice name, uint32_t tag)
 {
@@ -190,10 +190,12 @@ void hosted_stream_withdraw_gets(struct hosted_stream *h, bool on)
     hosted_stream_resubscribe(h);
 }
 
-/* Delivery skips the group PEERS_NUMBERED, so this service only keeps its messages out of runs. */
+/* A service that never receives messages, because delivery skips the group PEERS_NUMBERED. Its subscriptions
+ * only keep the messages from being batched into runs. */
 static const struct delivery_service numbering;
 
-/* Without memory, the successor has only the contents of the publishes. */
+/* After an allocation failure the publishes are not numbered, and the successor recognizes twins only by
+ * their contents. */
 void stream_number_publishes(struct hosted_stream *h, bool on)
 {
     if (!on && h->subs.numbered != NULL) {

@@ -22,7 +22,7 @@
 /* How long a group may lack a leader before requests get an error, while a quorum is online. */
 #define HOSTED_LEADERLESS_NS (10 * NS_PER_SECOND)
 
-/* Of the messages in a stream's queue. */
+/* The tags of the messages in a stream's queue. */
 enum hosted_tag { HOSTED_TAG_PUBLISH, HOSTED_TAG_DIRECT, HOSTED_TAG_QUEUES, HOSTED_TAG_REDRIVE };
 
 /* The Raft group name that a cluster assigns to an R1 stream or consumer, although no such group runs.
@@ -50,31 +50,34 @@ enum hosted_stream_state {
     HOSTED_STREAM_RELEASED, /* It has left the shard's list, and will be freed. */
 };
 
-/* ingest.c. Publishers use all but `traced` on their own loops. */
+/* The state of ingest.c. Publishers use all fields but `traced` on their own loops. */
 struct hosted_ingest {
     struct delivery_service service; /* the subscriber for the stream's subjects */
     struct sub *enqueue_sub;         /* `service` queues through it; it is in no sublist */
     atomic_bool accepts;             /* The stream leads, or hands over. */
     atomic_bool has_warned_of_mqtt;
-    atomic_bool confirms_mqtt;             /* MQTT publishers wait for its PubAck */
+    /* The PUBACK to an MQTT publisher waits for this stream's PubAck. */
+    atomic_bool confirms_mqtt;
     _Atomic size_t waiting, waiting_bytes; /* the publishes in the stream's `box` */
-    _Atomic int64_t moved_at;              /* when one of them last left it, or entered it empty */
+    /* The time at which a publish last left the queue, or entered it while it was empty. */
+    _Atomic int64_t moved_at;
     /* The publishes for which the box had no room: those without a reply subject, and those with one. */
     _Atomic uint64_t dropped, refused;
-    /* What the receivers of its republished messages have last charged for one, and until when that holds. */
+    /* The pacing delay that the receivers of the last republished message imposed, and the time until which
+     * it applies. */
     _Atomic int64_t republish_cost, republish_cost_until;
-    struct msg_trace_part *traced; /* of the message that is being published */
+    struct msg_trace_part *traced; /* The trace part of the message that is being published, or NULL. */
 };
 
 /* Times the confirmation of one publish for each scan of problems (view_streams.c). */
 struct hosted_latency {
     int64_t began;  /* monotonic; 0: no publish is being timed */
     uint64_t goal;  /* the stream's progress (stream/service.h) that confirms the publish */
-    uint64_t late;  /* the timed publishes that were late */
-    int64_t waited; /* the time of the last of those */
+    uint64_t late;  /* The number of timed publishes that were confirmed late. */
+    int64_t waited; /* How long the last late publish waited, in ns. */
 };
 
-/* What the stream's replica shows of itself. Any loop may read the atomic fields.
+/* The role of the stream's replica, as other code sees it. Any loop may read the atomic fields.
  *
  *   the stream                led_since  leader    leaderless  raft
  *   has no replica            not 0      0         0           NULL
@@ -90,7 +93,7 @@ struct hosted_role {
     _Atomic int64_t leaderless; /* since when (monotonic) its group has no leader that can serve */
     atomic_bool hands_over;     /* Its replica's handover takes the requests, also after the step-down. */
     atomic_bool awaits_copy;    /* as in its replica's struct group_member */
-    /* Its next sequence while it is a current replica without damage or loss; otherwise 0. */
+    /* The stream's next sequence while it is a current replica without damage or loss; otherwise 0. */
     _Atomic uint64_t whole_below;
     _Atomic int64_t whole_since; /* the time of its first message, or 0; written before `whole_below` */
     bool leaves_gets;            /* It lags or is damaged, so it is not subscribed to direct gets. */
@@ -111,17 +114,20 @@ struct hosted_subs {
 
 /* quota.c */
 struct hosted_quota {
-    int64_t bytes; /* what it has added to the usage; 0 unless the stream is open or has a staged batch */
-    unsigned tier; /* and in which tier */
+    /* The bytes that the stream has added to the usage; 0 unless it is open or has a staged batch. */
+    int64_t bytes;
+    unsigned tier; /* The account's usage tier in which `bytes` is counted. */
     bool is_extra; /* see js_quota_set_extra */
-    bool replicas_at_limit; /* Its replica sets it while no quorum has room; see replica_rest.c. */
+    /* The stream's replica sets this while no quorum of replicas has room; see replica_rest.c. */
+    bool replicas_at_limit;
 };
 
 /* consumers/. Only an open stream has hosted consumers or replicas. A name that is in `prepared` is in
  * neither `hosted` nor `members`. */
 struct hosted_consumers {
-    struct names hosted;   /* of struct hosted_consumer: those that deliver here */
-    struct names prepared; /* those that wait to be opened; hosted_consumer_prepare */
+    struct names hosted; /* The struct hosted_consumer of each consumer that delivers from this server. */
+    /* The consumers that are subscribed and wait to be opened; see hosted_consumer_prepare. */
+    struct names prepared;
     struct consumer_replica *replicas;
     struct names members;     /* the struct group_member of each replica */
     struct names kept_states; /* kept_states.c */
@@ -132,10 +138,14 @@ struct hosted_consumers {
  * consumer, so `is_paused` is independent of the stream's state. */
 struct hosted_tasks {
     bool is_paused;
-    struct js_task_list deferred;       /* empty unless it is paused or being resumed */
-    struct hosted_stream *next_waiting; /* in a list of the shard, while it is paused */
-    uint64_t mark;                      /* of its last assigned goal, or of one of its consumers */
-    struct js_waiters clients;          /* of goals that are reached; see js_goals_reply */
+    /* The queued tasks. It is empty unless the queue is paused or being resumed. */
+    struct js_task_list deferred;
+    /* The next stream in one of the shard's waiting lists, while the queue is paused. */
+    struct hosted_stream *next_waiting;
+    /* The mark of the last assigned goal of the stream or of one of its consumers. */
+    uint64_t mark;
+    /* The clients whose goals are reached and that wait for their reply; see js_goals_reply. */
+    struct js_waiters clients;
 };
 
 struct hosted_stream {
@@ -151,11 +161,14 @@ struct hosted_stream {
     _Atomic enum hosted_stream_state state; /* [any loop] may read it */
     struct stream *engine;                  /* not NULL exactly while it is PREPARED, OPEN or CLOSING */
     char *dir;                              /* NULL unless it has had file storage */
-    const char *restored; /* while it opens from a backup: the directory of that; else NULL */
-    bool just_created;    /* A goal has opened it as R1 since the server started. */
-    /* Its messages and prepared consumers wait, because a delete may be still to come; recovery/early.c. */
+    /* The backup's directory while the stream opens from a backup, and otherwise NULL. */
+    const char *restored;
+    bool just_created; /* A goal has opened it as R1 since the server started. */
+    /* The stream's messages and prepared consumers wait for a current table, because the meta log may still
+     * hold a delete of the stream; see recovery/early.c. */
     bool awaits_table;
-    bool lacks_memory;  /* for a subscription or its sources; hosted_stream_maintain tries again */
+    /* An allocation for a subscription or for the sources has failed. hosted_stream_maintain tries again. */
+    bool lacks_memory;
     bool has_new_clock; /* The next turn wakes its consumers. */
     bool turn_queued;
     struct net_task turn;
@@ -173,15 +186,16 @@ struct hosted_stream {
     struct hosted_source *source; /* NULL unless it runs a mirror or sources here */
     struct hosted_queues *queues; /* NULL unless it is $MQTT_msgs; hosted_mqtt.c */
 
-    /* The parts above this directory. */
+    /* The state of the layers above this directory. */
     struct replica *replica; /* NULL for an R1 stream */
     struct hosted_consumers consumers;
     struct js_snapshot *snapshots; /* the backups that are being sent */
     struct hosted_tasks tasks;
-    struct stream_control *control; /* lies in the stream's allocation */
+    struct stream_control *control; /* Points into the stream's own allocation. */
 
     struct hosted_group group;
-    char channel[16]; /* of its handovers: the hashes of the account's name and its own */
+    /* The subject token of the stream's handovers: the hashes of the account's name and the stream's name. */
+    char channel[16];
     char name[JS_NAME_MAX + 1];
 };
 
@@ -195,9 +209,9 @@ static inline bool hosted_stream_leads(const struct hosted_stream *h)
 {
     return atomic_load(&h->role.led_since) != 0;
 }
-/* Shows other loops that the stream's role has changed. */
+/* Stores whether the stream leads, for other loops to read. */
 void hosted_stream_publish_role(struct hosted_stream *, bool leads);
-/* Takes a legal transition. */
+/* Changes the stream's state, and checks that the transition is legal. */
 void hosted_stream_set_state(struct hosted_stream *, enum hosted_stream_state);
 
 /* Returns whether the stream is open and has recovered its state from the store. */
@@ -218,13 +232,13 @@ static inline struct store_state hosted_store_state(const struct hosted_stream *
 /* Subscribes to exactly the subjects of the current configuration, or to none on a follower, and updates the
  * subscriptions for direct gets. Returns false if some are missing after an allocation failure. */
 bool hosted_stream_subscribe(struct hosted_stream *);
-/* Does the same, and logs a failure. */
+/* Calls hosted_stream_subscribe. After a failure it logs an error, and the next maintenance tries again. */
 void hosted_stream_resubscribe(struct hosted_stream *);
 /* Makes other servers send direct gets to other replicas, or to this one again. */
 void hosted_stream_withdraw_gets(struct hosted_stream *, bool on);
 /* Replies to a direct get from the local store, without a check that this replica is current. */
 void hosted_stream_get(struct hosted_stream *, const struct stream_message *, int64_t now);
-/* Does the same, but can mark the reply as stale or refuse the get. */
+/* Works like hosted_stream_get, but can flag the reply as stale or refuse the get. */
 void hosted_stream_get_as(struct hosted_stream *, const struct stream_message *, enum get_freshness,
                           int64_t now);
 
@@ -233,8 +247,8 @@ slice hosted_direct_subject(const struct hosted_stream *, slice subject);
 /* Asks all servers to number the stream's publishes (delivery/peers.h), or ends that. */
 void stream_number_publishes(struct hosted_stream *, bool on);
 
-/* Subscribes a queue to the direct gets of the stream `name`, unless it is. Returns false on allocation
- * failure. */
+/* Subscribes a queue to the direct gets of the stream `name`, unless it is subscribed already. Returns false
+ * on allocation failure. */
 bool hosted_direct_subscribe(struct hosted_stream *, struct internal_sub *, struct sub *subs[2], slice name,
                              uint32_t tag);
 
@@ -242,7 +256,8 @@ bool hosted_direct_subscribe(struct hosted_stream *, struct internal_sub *, stru
 
 /* Applies a reload: the batch limits, and the account's current imports. */
 void hosted_stream_reload(struct hosted_stream *);
-/* Returns whether new messages must wait for the time, or for consumers whose interest keeps them. */
+/* Returns whether new messages must wait: until the cluster's time is known, or until the prepared consumers
+ * of an interest stream have opened. */
 bool hosted_stream_holds_messages(struct hosted_stream *);
 /* Schedules the stream's `turn` for the end of the loop's turn. */
 void hosted_stream_wake(struct hosted_stream *);
@@ -258,7 +273,7 @@ uint64_t hosted_block_size(const struct js_node *, const struct stream_config *)
 
 /* ---- marks; clustered_marks.c sends them ---- */
 
-/* Zeroed at first. */
+/* A registration for js_marks_watch. Zero it before its first use. */
 struct js_mark_watcher {
     struct js_mark_watcher *next, **link;
     struct hosted_stream *stream;
@@ -267,7 +282,7 @@ struct js_mark_watcher {
 /* Returns the shard's last mark, or NULL while the stream's goals are behind it or ahead of
  * it. */
 const struct js_mark *js_marks_reached(const struct hosted_stream *);
-/* Has each mark wake the stream, until it is called with NULL. */
+/* Makes each new mark of the shard wake the stream. A NULL stream ends the watch. */
 void js_marks_watch(struct js_mark_watcher *, struct hosted_stream *);
 /* Requests a barrier, and numbers it if *barrier is 0. The request may be lost; repeat it. */
 void js_marks_request_barrier(const struct hosted_stream *, uint64_t *barrier);

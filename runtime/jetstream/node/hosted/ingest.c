@@ -6,15 +6,17 @@
 #include "jetstream/node/hosted/hosted.h"
 #include "jetstream/stream/backpressure.h"
 
-/* The pace of publishers (delivery/pacing.h) follows the queue's fill, in thousandths. At PACED_FROM it would
- * fill an empty queue in FASTEST_FILL, and each further PACE_STEP halves that speed. */
+/* The pacing of publishers (delivery/pacing.h) depends on how full the queue is, in thousandths. At
+ * PACED_FROM publishers may send as fast as would fill an empty queue in FASTEST_FILL, and each further
+ * PACE_STEP halves that speed. */
 enum { FULL = 1000, PACED_FROM = 250, PACE_STEP = 40, FILL_IF_MEMORY_SHORT = 600, URGENT_FROM = 800 };
 #define FASTEST_FILL (32 * NS_PER_MS)
-/* After this time without progress the publishes have timed out anyway, and a pace would only hold up their
- * clients' other work. */
+/* Pacing stops after this time without progress. The publishes have timed out by then, and pacing would only
+ * delay their clients' other work. */
 #define STUCK (5 * NS_PER_SECOND)
 
-#define BACKLOG_MIN ((size_t)64 << 10) /* bytes from which a queue yields to the memory budget */
+/* The queue size in bytes from which memory pressure applies to a queue. */
+#define BACKLOG_MIN ((size_t)64 << 10)
 
 static size_t size_of(const struct message *m)
 {
@@ -70,13 +72,15 @@ static int64_t share_of(int64_t time, int64_t parts)
 
 void js_ingest_note_republish(struct hosted_stream *h, int64_t cost)
 {
-    /* A cost that circles among streams which republish to each other must fade. */
+    /* The cost is reduced by an eighth, so that it fades if it circulates among streams that republish to
+     * each other. */
     atomic_store_explicit(&h->ingest.republish_cost, cost - cost / 8 - (cost > 0), memory_order_relaxed);
     atomic_store_explicit(&h->ingest.republish_cost_until, h->shard->loop->now + PACING_PAUSE_MAX,
                           memory_order_relaxed);
 }
 
-/* Charges the publisher for what the receivers of the republished messages have charged the stream. */
+/* Passes on to the publisher the pacing delay that the receivers of republished messages have imposed on the
+ * stream. */
 static void pace_for_republish(struct hosted_stream *h, struct delivery *d, size_t count)
 {
     int64_t cost = atomic_load_explicit(&h->ingest.republish_cost, memory_order_relaxed);
@@ -131,8 +135,9 @@ static bool accepts(struct hosted_stream *h, slice hdr)
            !(h->name[0] == '$' && hosted_is_staged_elsewhere(h, hdr));
 }
 
-/* Warns once if the stream captures an MQTT message whose PUBACK does not wait for it. Waiting needs a reply
- * subject that plain subscribers see too. The Go server gives them none, so it takes a key. */
+/* Warns once if the stream captures an MQTT message whose PUBACK does not wait until it is stored. Waiting
+ * needs a reply subject, which plain subscribers see too. The Go server gives them none, so waiting must be
+ * enabled with mqtt.confirmed_subjects. */
 static void warn_of_unconfirmed_mqtt(struct hosted_stream *h, slice hdr, slice reply)
 {
     if (!mqtt_copy_is_announced(hdr) || mqtt_copy_is_confirmed(reply) || h->name[0] == '$' ||
@@ -169,8 +174,9 @@ static enum delivery_verdict take(struct delivery_service *ingress, struct deliv
     return DELIVERY_YES;
 }
 
-/* A publisher can be paused only between runs, so a run must not fill the queue beyond its half. MQTT's
- * streams decide by a message's headers whether they accept it. */
+/* Returns whether the stream accepts a run of messages in one call. A publisher can be paused only between
+ * runs, so a run must not fill more than half of the queue. MQTT's streams take no runs, because they accept
+ * or refuse each message by its headers. */
 static bool takes_runs(struct delivery_service *ingress)
 {
     struct hosted_stream *h = CONTAINER_OF(ingress, struct hosted_stream, ingest.service);
@@ -249,7 +255,7 @@ bool js_trace_publish(struct hosted_stream *h, struct stream_publish *p, struct 
     p->trace_only = msg_trace_part_only(part);
     if (!stream_publish(h->engine, p, now))
         return false;
-    if (h->ingest.traced != NULL) /* a part of a batch: no more is known yet */
+    if (h->ingest.traced != NULL) /* The message is part of a batch, whose outcome is not known yet. */
         js_trace_report(h, h->shard->delivery, part, &taken);
     h->ingest.traced = NULL;
     return true;

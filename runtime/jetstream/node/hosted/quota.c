@@ -1,7 +1,8 @@
 #include "base/memory_budget.h"
 #include "jetstream/node/hosted/hosted.h"
 
-/* The last message, and the writes of replicas, can have taken a server well above its limit. */
+/* How far MQTT's streams may exceed the server's storage limit. It is generous, because the last message and
+ * the writes of replicas can have taken a server well above its limit. */
 #define SERVER_OVERDRAFT (4 * STREAM_OVERDRAFT)
 #define LOG_APART        (10 * NS_PER_SECOND)
 
@@ -10,7 +11,7 @@ static bool in_memory(const struct hosted_stream *h)
     return stream_config(h->engine)->storage == STORE_MEMORY;
 }
 
-/* Returns true at most once in LOG_APART for each `logged`, on whichever loop. */
+/* Rate-limits a log line across all loops: returns true at most once in LOG_APART for each `logged`. */
 static bool may_log(const struct hosted_stream *h, _Atomic int64_t *logged)
 {
     int64_t now = env_mono_ns(h->shard->loop->env) | 1, last = atomic_load(logged);
@@ -57,7 +58,8 @@ static int64_t usage_of(struct js_node *n, bool memory)
     return atomic_load_explicit(memory ? &n->memory : &n->storage, memory_order_relaxed);
 }
 
-/* The tier's cache gives way to messages. */
+/* Returns whether `used` is below the limit. The tier's cache does not count, because it is evicted when
+ * messages need the room. */
 static bool is_within(struct js_node *n, bool memory, int64_t used, int64_t limit)
 {
     return limit < 0 || used < limit || (!memory && used - tier_service_cached(n->options.tier) < limit);
@@ -115,7 +117,8 @@ static inline void count_on_server(struct hosted_stream *h, int64_t bytes)
         memory_budget_follow(n->options.env->memory, MEMORY_STREAMS, before, before + bytes);
 }
 
-/* What a stream removes while it opens was never counted: js_quota_count adds only what is left. */
+/* Adds a change of the stream's size to the usage of its account and server. Changes while the stream opens
+ * are ignored, because js_quota_count adds the size that remains afterwards. */
 static void changed(void *ctx, int64_t bytes)
 {
     struct hosted_stream *h = ctx;
@@ -155,7 +158,8 @@ static enum js_error charge(struct hosted_stream *h, int64_t bytes, int64_t grow
     return error;
 }
 
-/* A stream that discards old messages grows only up to its max_bytes. */
+/* Reserves room for `bytes` in the account's limits. A stream that discards old messages needs room only up
+ * to its max_bytes. */
 static enum js_error reserve(void *ctx, int64_t bytes)
 {
     struct hosted_stream *h = ctx;
@@ -176,7 +180,7 @@ bool js_quota_overdraw(void *stream, int64_t bytes)
     return fits;
 }
 
-/* A commit makes two more copies of its batch. */
+/* The memory check counts staged bytes three times, because a commit copies its batch twice. */
 enum js_error js_quota_stage(void *stream, int64_t bytes)
 {
     struct hosted_stream *h = stream;

@@ -2,7 +2,8 @@
 #include "jetstream/node/control/control.h"
 #include "jetstream/node/recovery/recovery.h"
 
-/* Each of the two tasks goes to the stream's loop and back, so `end` returns last. */
+/* A stream that is subscribed before its assignment is known. Each of its two tasks goes to the stream's loop
+ * and back, so `end` returns last and frees the struct. */
 struct early_stream {
     struct js_startup start;
     struct net_task end;
@@ -61,7 +62,8 @@ static void run_ended(struct net_task *task, struct net_loop *l)
     free_early(CONTAINER_OF(task, struct early_stream, end));
 }
 
-/* [stream's loop] */
+/* [stream's loop] Lets an early stream serve if a goal has taken it over, and otherwise closes and releases
+ * it. */
 static void run_end(struct net_task *task, struct net_loop *l)
 {
     const struct early_stream *e = CONTAINER_OF(task, struct early_stream, end);
@@ -70,7 +72,7 @@ static void run_end(struct net_task *task, struct net_loop *l)
     if (h != NULL && e->taken) {
         h->awaits_table = false;
         internal_sub_resume(&h->box);
-        if (!h->tasks.is_paused) /* Otherwise the end of its tasks does this. */
+        if (!h->tasks.is_paused) /* Otherwise hosted_stream_resume drops them after the last task. */
             hosted_consumers_drop_prepared(h);
     } else if (h != NULL) {
         (void)hosted_stream_close(h, false); /* It has no store that could fail. */

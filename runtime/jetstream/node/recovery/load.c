@@ -15,26 +15,28 @@
 #define STREAMS_A_TURN 16
 
 struct js_loader {
-    struct net_task post; /* first */
+    struct net_task post; /* Must be the first member. */
     struct js_node *node;
     struct js_account *account;
     void (*done)(struct js_account *);
-    struct files_list streams; /* directories */
+    struct files_list streams; /* The entries of the account's `streams` directory. */
     size_t next;
-    bool incomplete;                   /* a consumer of the last stream could not be read */
-    bool unreadable;                   /* and it is more than the remains of an interrupted creation */
-    bool no_memory;                    /* for the stream or one of its consumers; it is tried again */
-    char unsupported[JS_NAME_MAX + 1]; /* a consumer that cannot run here: its name; empty: none */
+    bool incomplete; /* A consumer of the stream that was read last could not be read. */
+    /* Such a consumer is a real one, not just the remains of an interrupted creation. */
+    bool unreadable;
+    /* An allocation for the stream or one of its consumers has failed, so the load is retried. */
+    bool no_memory;
+    char unsupported[JS_NAME_MAX + 1]; /* The name of a consumer that this release cannot run, or empty. */
 };
 
 struct js_unrecovered {
     struct js_unrecovered *next;
-    bool opening; /* Its loop has yet to say whether it opens. */
+    bool opening; /* The stream's loop has not reported yet whether the stream could be opened. */
     char name[];
 };
 
 struct recovery {
-    struct js_startup start; /* first */
+    struct js_startup start; /* Must be the first member. */
     struct js_node *node;
     struct js_account *account;
     char name[JS_NAME_MAX + 1];
@@ -50,7 +52,8 @@ static void mark_unrecovered(struct js_account *a, const char *name)
     size_t len = strlen(name) + 1;
     struct js_unrecovered *l = malloc(sizeof *l + len);
     if (l == NULL)
-        return; /* the log has it */
+        /* The stream is then missing from the health check, but a failure to open it is still logged. */
+        return;
     memcpy(l->name, name, len);
     l->opening = false;
     l->next = a->unrecovered;
@@ -132,7 +135,7 @@ void js_view_unserved(const struct js_node *n, js_view_absent_fn fn, void *ctx)
 
 /* ---- on the stream's loop ---- */
 
-/* As the Go server tells it: 1,234,567. */
+/* Formats a number as the Go server's log does: 1,234,567. The result points into `buf`. */
 static const char *with_commas(uint64_t n, char buf[32])
 {
     char *at = buf + 31;
@@ -163,7 +166,7 @@ static void log_restored(const struct recovery *t)
                   "  Recovering %zu consumers for stream - '%.*s > %s'", count, LOG_SLICE(account), t->name);
 }
 
-/* [API loop] */
+/* [API loop] Records the result of opening a stored stream, and checks whether the server is ready. */
 static void run_recovered(struct net_task *task, struct net_loop *l)
 {
     struct recovery *t = (struct recovery *)task;
@@ -226,8 +229,8 @@ static bool take_known(struct meta_stream *m, const struct found_consumer *c)
     return false;
 }
 
-/* A restore may change the stream's replicas. No consumer can have more, or fewer where acks remove messages.
- */
+/* Adjusts a restored consumer's replica count, because a restore may change the stream's. A consumer cannot
+ * have more replicas than its stream, nor fewer if acks remove messages. */
 static void fit_replicas(struct consumer_config *c, const struct stream_config *stream)
 {
     if (c->num_replicas > stream->num_replicas ||
@@ -235,8 +238,9 @@ static void fit_replicas(struct consumer_config *c, const struct stream_config *
         c->num_replicas = stream->num_replicas;
 }
 
-/* A mirror or source may still listen on the old subject. It has to attach again, because only then does it
- * verify the restored stream and learn its identity. */
+/* Changes the deliver subject of a restored consumer that feeds a mirror or source, which may still listen on
+ * the old subject. The mirror or source then has to attach again, and only then does it verify the restored
+ * stream and learn its identity. */
 static void detach_copier(struct consumer_config *c)
 {
     bool is_generated =
@@ -245,7 +249,8 @@ static void detach_copier(struct consumer_config *c)
         c->deliver_subject = SLICE_LIT("$JS.S.restored");
 }
 
-/* A backup is untrusted, so its consumer is validated. */
+/* Validates a consumer of a backup, which is untrusted, and adds it to the catalog. Returns false with the
+ * failure. */
 static bool take_new(struct meta_stream *m, struct found_consumer *c, slice dir_name, struct js_failure *why)
 {
     struct consumer_config known;
@@ -367,7 +372,8 @@ static void recovery(struct js_loader *l, const struct meta_stream *m, struct fo
     struct recovery *t = calloc(1, sizeof *t);
     bool ok = t != NULL && !l->no_memory && names_reserve(&l->account->streams) &&
               stream_config_copy(&t->start.config, &m->config);
-    struct hosted_stream *closed = names_get(&l->account->streams, m->name); /* by an earlier try */
+    /* An earlier, failed attempt may have left a closed stream. */
+    struct hosted_stream *closed = names_get(&l->account->streams, m->name);
     struct hosted_stream *h = !ok ? NULL
                               : closed != NULL
                                   ? closed
@@ -401,8 +407,9 @@ static bool stream_dir(const struct js_account *a, const char *stream, char dir[
     return root_path(&a->node->root, dir, "%.*s/streams/%s", LOG_SLICE(a->account->name), stream);
 }
 
-/* A creation makes the stream's directory before its journal entry, so a crash can leave an empty one. A
- * delete leaves a mount point. */
+/* Removes a stream's directory if it is empty, and then no longer counts the stream as unrecovered. A crash
+ * can leave such a directory, because a creation makes it before its journal entry. A delete leaves one that
+ * is a mount point. */
 static void remove_if_empty(struct js_account *a, const char *name, const char *dir)
 {
     struct disk *disk = a->node->options.env->disk;
@@ -414,7 +421,8 @@ static void remove_if_empty(struct js_account *a, const char *name, const char *
         js_load_mark_recovered(a, slice_str(name));
 }
 
-/* A stream that cannot be read stays unrecovered. */
+/* Reads a stored stream and its consumers into the catalog, and starts to open it. A stream that cannot be
+ * read stays unrecovered. */
 static void read_stream(struct js_loader *l, const char *name)
 {
     char dir[DISK_PATH_MAX], offline[LOAD_REASON] = "";
@@ -442,7 +450,8 @@ static void read_stream(struct js_loader *l, const char *name)
     }
     l->unsupported[0] = 0;
     struct found_consumer *consumers = read_consumers(l, m, dir, NULL);
-    if (m->offline == NULL && l->unsupported[0] != 0) { /* it would lose what that one is to get */
+    /* A running stream could lose messages that the unsupported consumer has yet to receive. */
+    if (m->offline == NULL && l->unsupported[0] != 0) {
         log_wrn(n->options.log, "  Stopping unsupported stream '%.*s > %s'",
                 LOG_SLICE(l->account->account->name), name);
         snprintf(offline, sizeof offline, "stopped - unsupported consumer \"%s\"", l->unsupported);
@@ -521,7 +530,7 @@ void js_load_set_aside(struct js_account *a, slice stream)
                                                       .name = {a->account->name, stream, SLICE_EMPTY}});
 }
 
-/* ---- one after the other ---- */
+/* ---- loading an account's streams ---- */
 
 void js_load_end(struct js_account *a)
 {
@@ -532,7 +541,7 @@ void js_load_end(struct js_account *a)
     a->loader = NULL;
 }
 
-/* A stream that was being removed when the server ended. */
+/* Deletes the directory of a stream that was being removed when the server stopped. */
 static void remove_hidden(const struct js_account *a, const char *name)
 {
     char dir[DISK_PATH_MAX];
@@ -574,7 +583,7 @@ static void remove_leftovers(const struct js_account *a)
         files_remove_tree(n->options.env->disk, dir);
 }
 
-/* A stream that the journal could not create has no directory to list. */
+/* Counts as unrecovered the streams that the journal could not create, which have no directory to list. */
 static void mark_held(struct js_account *a)
 {
     char dir[DISK_PATH_MAX];
@@ -601,12 +610,14 @@ bool js_load_begin(struct js_account *a, void (*done)(struct js_account *))
     remove_leftovers(a);
     struct stored_account account = js_stored(a);
     account.no_memory = &l->no_memory;
+    /* The name "*" stands for the streams that could not be listed, in the health check. */
     if (root_path(&n->root, dir, "%.*s/streams", LOG_SLICE(a->account->name)) &&
         !stored_list_dir(account, dir, &l->streams))
-        mark_unrecovered(a, "*"); /* any number of streams, for the health check */
+        mark_unrecovered(a, "*");
     if (l->no_memory && !n->has_clients)
-        return false;                             /* The start ends. */
-    for (size_t i = l->streams.count; i-- > 0;) { /* the first to come back is the first of them */
+        return false; /* The server's start fails. */
+    /* The loop runs backward, so that the list of unrecovered streams is in the order in which they open. */
+    for (size_t i = l->streams.count; i-- > 0;) {
         if (l->streams.is_dir[i] && l->streams.names[i][0] != '.')
             mark_unrecovered(a, l->streams.names[i]);
     }

@@ -3,7 +3,8 @@
  *   store_dir.c  the directory and its owner       early.c  subscriptions ahead of the meta group
  *   start.c      when clients are admitted         retry.c  failed loads and removals
  *   load.c       stored streams and consumers
- */
+ *
+ * Tests: test_large_start, test_early_requests, test_inherited_files */
 #ifndef JETSTREAM_NODE_RECOVERY_H
 #define JETSTREAM_NODE_RECOVERY_H
 
@@ -44,12 +45,12 @@ void js_store_dir_log_fsync(const struct js_node *);
 
 /* A stored stream that subscribes before it is opened. */
 struct js_startup {
-    struct net_task post; /* must be first */
-    struct js_goal goal;  /* it owns the consumers, and points to `config` */
+    struct net_task post; /* Must be the first member. */
+    struct js_goal goal;  /* The goal owns its `consumers`, and points to `config`. */
     struct stream_config config;
     bool large; /* see hosted_stream_is_large_recovery */
-    void (*open)(struct net_task *,
-                 struct net_loop *); /* runs on the stream's loop afterwards; NULL: early.c */
+    /* Runs on the stream's loop after it has subscribed. NULL for the streams of early.c. */
+    void (*open)(struct net_task *, struct net_loop *);
 };
 /* Has the stream and its consumers subscribe. With `open`, the stream's tasks wait until it is open.
  * Otherwise its messages wait for the table. */
@@ -85,15 +86,16 @@ size_t js_load_failed_streams(const struct js_account *, slice *names, size_t mo
 
 /* ---- one stream ---- */
 
-/* The creation of an unrecovered stream opens the files that are there. Call this before, and it reads their
- * consumers into the catalog and into `consumers`, which the caller owns in either case. It sets `lacks_some`
- * if there may be others. For any other stream it does nothing. Returns false on allocation failure. */
+/* Call it before a client's create request for an unrecovered stream, which opens the existing files. It
+ * reads their consumers into the catalog and into `consumers`, which the caller owns whatever the result. It
+ * sets `lacks_some` if there may be other consumers. For any other stream it does nothing. Returns false on
+ * allocation failure. */
 bool js_load_for_create(struct js_account *, slice stream, struct found_consumer **consumers,
                         bool *lacks_some);
 /* Returns true if the stream is unrecovered, and nothing is about to open or remove it. */
 bool js_load_has_failed(const struct js_account *, slice stream);
-/* Sets aside the directory of such a stream, so that a restore can take its place, and logs a failure. For
- * any other stream it does nothing. */
+/* If js_load_has_failed is true for the stream, sets its directory aside, so that a restore can take its
+ * place. Logs a failure. */
 void js_load_set_aside(struct js_account *, slice stream);
 
 /* Fits a stored consumer to its restored stream, which is not open, and sets its `state`. Returns false on a
@@ -108,10 +110,11 @@ struct found_consumer *js_load_restored_consumers(struct js_account *, struct me
 /* ==== early.c: subscribes for a member's stored R1 streams before the meta group has confirmed them.
  *
  * A member opens a stream only when the table assigns it, and a restarted member has its table only after it
- * has reached a leader. Nobody else takes the messages of an R1 stream. So its publishes, pulls and acks wait
- * in a PREPARED stream, which touches no file, and the assignment takes that stream over. That assignment may
- * come from the member's own log and be out of date, so publishes go on waiting until the table is current.
- * If the stream is not assigned or is deleted by then, its waiting messages are dropped without a reply.
+ * has reached a leader. No other server takes the messages of an R1 stream. So its publishes, pulls and acks
+ * wait in a PREPARED stream, which touches no file, and the assignment takes that stream over. That
+ * assignment may come from the member's own log and be out of date, so publishes go on waiting until the
+ * table is current. If the stream is not assigned or is deleted by then, its waiting messages are dropped
+ * without a reply.
  *
  * Owner thread: the API loop. An allocation failure leaves a stream without early subscriptions. */
 
@@ -134,7 +137,8 @@ void js_early_free(struct js_account *);
  * Owner thread: the API loop. The removals wait for the disk. */
 
 void js_retry_load(struct js_account *, slice stream);
-/* Takes over from a failed JS_WANT_REMOVED, with its hold on the backlog. */
+/* Schedules the retry of a failed JS_WANT_REMOVED, and takes over that goal's hold on the stream's
+ * backlog. */
 void js_retry_removal(const struct js_goal *);
 /* Call it before an asset is created. Returns false if the files of a deleted one are still in its place. */
 bool js_retry_free_name(struct js_account *, slice stream, slice consumer);

@@ -11,14 +11,16 @@ struct js_retry {
     struct js_account *account;
     struct asset_name name;
     bool removes;
-    bool holds_backlog; /* as in its goal */
-    uint64_t serial;    /* of a consumer's stream in the catalog */
+    /* The failed goal holds the stream's retention, which is released after the removal. */
+    bool holds_backlog;
+    uint64_t serial; /* For a consumer: the serial of its stream in the catalog. */
     uint8_t bytes[];
 };
 
 /* ---- removals ---- */
 
-/* [stream's loop] */
+/* [stream's loop] Lets the stream remove the messages that it kept for a consumer whose removal had
+ * failed. */
 static void release_backlog(struct hosted_stream *h, const struct js_args *none)
 {
     (void)none;
@@ -26,8 +28,8 @@ static void release_backlog(struct hosted_stream *h, const struct js_args *none)
         stream_hold_retention(h->engine, false);
 }
 
-/* Returns true if nothing is left to do. A name that the catalog has again belongs to another asset, unless
- * that is about to be created (`unopened`). */
+/* Retries a removal, and returns true if nothing is left to do. If the catalog has the name again, the files
+ * belong to a new asset and stay, unless that asset is only about to be created (`unopened`). */
 static bool remove_again(const struct js_retry *r, bool unopened)
 {
     struct js_node *n = r->account->node;

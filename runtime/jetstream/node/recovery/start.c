@@ -41,7 +41,8 @@ struct unserved {
     char missing[JS_NAME_MAX + 1]; /* the account that was last logged as missing */
 };
 
-/* In operator mode the lookup requests the account. */
+/* Warns that an account's stored streams do not run. In operator mode, the lookup of the account also
+ * requests it from the resolver. */
 static void log_unserved(void *ctx, slice account, slice stream, const char *why)
 {
     struct unserved *u = ctx;
@@ -70,7 +71,7 @@ static void run_subscribed(struct net_task *task, struct net_loop *l)
         net_post(s->goal.shard->loop, task);
 }
 
-/* [stream's loop] */
+/* [stream's loop] Subscribes for a stored stream, and returns the task to the API loop. */
 static void run_subscribe(struct net_task *task, struct net_loop *l)
 {
     struct js_startup *s = (struct js_startup *)task;

@@ -133,7 +133,8 @@ bool js_store_dir_survey(struct js_node *n, struct owner_survey *found, char err
         return false;
     found->before_replay = n->writer.storage == NULL && has_journal(n);
     if (found->before_replay && found->recorded && found->owner.member && found->bound == 0)
-        found->bound = storage_count_new_stores(n->root.disk, n->dir); /* A power cut has hidden them. */
+        /* A power cut may have left these stores only in the journal. */
+        found->bound = storage_count_new_stores(n->root.disk, n->dir);
     return confirmed_admits(confirmed_changes(&n->root, found, &self, n->options.confirm_change), &n->root,
                             found, &self, err);
 }

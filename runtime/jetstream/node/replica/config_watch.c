@@ -2,10 +2,12 @@
 #include "jetstream/node/replica/replica_private.h"
 #include "jetstream/stream/history.h"
 
-/* A midge leader proposes its policy at once. One that is cut off before that is replaced within this time.
- */
-#define SILENCE   (RAFT_ELECTION_MAX + 1000 * NS_PER_MS)
-#define LAG_RETRY (5 * RAFT_S) /* paces what an elected replica does about its lag, and decides nothing */
+/* How long a follower waits for a leader's policy before it uses its own configuration. A midge leader
+ * proposes its policy at once, and one that is cut off before that is replaced within this time. */
+#define SILENCE (RAFT_ELECTION_MAX + 1000 * NS_PER_MS)
+/* The interval at which an elected replica acts on a configuration that it still lacks. It only paces those
+ * steps. */
+#define LAG_RETRY (5 * RAFT_S)
 
 #define LAG_TEXT                                                                              \
     "waits for its configuration from the meta group; if that has lost its quorum for good, " \
@@ -48,7 +50,7 @@ bool config_watch_confirms_consumer(struct group_member *m, struct config_wait *
         wait->due = now + LAG_RETRY;
     if (atomic_load(&h->shard->node->member.is_led)) {
         js_marks_request_barrier(h, &wait->barrier);
-    } else if (now >= wait->due) { /* Another replica may know more. */
+    } else if (now >= wait->due) { /* Another replica may have a newer configuration. */
         log_limited_key(h->shard->node->options.log, LOG_WRN, slice_str(h->name),
                         "JetStream cluster '%.*s > %s > %s': consumer " LAG_TEXT, LOG_SLICE(h->account->name),
                         h->name, m->consumer);
@@ -85,7 +87,8 @@ static int64_t watch_lag(struct config_watch *w, struct hosted_stream *h, struct
     return LAG_RETRY;
 }
 
-/* Returns the delay until the next check, or 0. */
+/* Makes a current follower use its own configuration if the leader has proposed no policy for SILENCE.
+ * Returns the delay until the next check, or 0. */
 static int64_t watch_leader(struct config_watch *w, struct hosted_stream *h, struct stream_group *g,
                             struct raft_group *raft)
 {
@@ -105,8 +108,8 @@ static int64_t watch_leader(struct config_watch *w, struct hosted_stream *h, str
     return RAFT_HEARTBEAT;
 }
 
-/* A snapshot names the positions; without one they are read from the messages. A leader's sourcing does that.
- */
+/* Lets a follower find the positions of the stream's sources in its messages, unless a snapshot has named
+ * them. On a leader the sourcing engine does that. */
 static void find_positions(struct hosted_stream *h, const struct stream_group *g)
 {
     struct stream_group_status s;

@@ -2,7 +2,7 @@
 #include "jetstream/node/replica/group_member.h"
 
 #define TYPE "io.nats.jetstream.advisory.v1."
-#define FULL (UINT64_C(1) << 20) /* bytes: with less than that left a disk counts as full */
+#define FULL (UINT64_C(1) << 20) /* A disk counts as full with fewer free bytes than this. */
 
 static const char *const types[2][2] = {
     [GROUP_LEADER_ELECTED] = {TYPE "stream_leader_elected", TYPE "consumer_leader_elected"},
@@ -21,7 +21,7 @@ void group_advise(const struct group_member *m, const char *consumer, enum group
                      kind == GROUP_LEADER_ELECTED ? "LEADER_ELECTED" : "QUORUM_LOST", h->name,
                      consumer == NULL ? "" : ".", consumer == NULL ? "" : consumer);
     slice to = slice_make(subject, (size_t)n);
-    struct event_head head; /* both are one event */
+    struct event_head head; /* Both accounts get the same event ID and time. */
     event_head_make(d, &head);
     for (int i = 0; i < 2; i++) {
         if (whom[i] == NULL || !event_is_wanted(d, whom[i], to))

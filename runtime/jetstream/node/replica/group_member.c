@@ -91,8 +91,10 @@ void group_member_check_copy(struct group_member *m)
         end_wait_for_copy(m->stream->consumers.members.items[i].value);
 }
 
-/* A tier, a copy and an MQTT session each rely on state elsewhere that a lost entry would contradict. An
- * unknown value means `synced`, because earlier releases have stored any. */
+/* Returns whether the stream acknowledges entries once they are written, before their fsync. That is never so
+ * for a stream with a tier, a mirror, sources or MQTT sessions, which rely on state elsewhere that a lost
+ * entry would contradict. An unknown value of the setting means `synced`, because earlier releases have
+ * stored any value. */
 static bool stream_commits_written(const struct hosted_stream *h)
 {
     const struct stream_config *c = stream_config(h->engine);
@@ -132,7 +134,7 @@ bool group_member_stays(struct group_member *m, const struct replica_config *wan
     if (m->group != NULL)
         update_assignment(m);
     if (wanted->awaits_copy && !m->awaits_copy &&
-        m->group != NULL) { /* It opened under an older assignment. */
+        m->group != NULL) { /* The member was opened under an older assignment. */
         m->awaits_copy = true;
         begin_wait_for_copy(m);
     }
@@ -184,7 +186,8 @@ const char *group_member_health_error(const struct group_member *m, char text[JS
             "with "
             "jetstream { confirm_change: \"empty-volume=%s\" }",
             m->node->volume.id);
-        /* While a member has not replied, its name is the better advice, and replaces that text. */
+        /* If a member has not replied yet, this replaces the text with an error that names it, which is
+         * better advice. */
         (void)js_group_health_error(m->node->cluster, m->group, text);
         return text;
     }
@@ -230,7 +233,8 @@ struct group_member *group_member_find(const struct hosted_stream *h, slice cons
 
 void js_replicas_reset(struct hosted_stream *h)
 {
-    /* A copy that was in no group has messages that no peer can give back. */
+    /* A stream that was in no Raft group has messages that no peer can supply, so its whole directory is set
+     * aside. */
     enum js_removal_reason why = h->replica == NULL                   ? JS_REMOVAL_ELSEWHERE
                                  : replica_is_rolled_back(h->replica) ? JS_REMOVAL_ROLLED_BACK
                                                                       : JS_REMOVAL_DIVERGED;
@@ -277,8 +281,8 @@ void group_member_give_up(struct group_member *m)
     allow_leadership(m, false);
 }
 
-/* A server must not lead an account's streams while the account's clients on other servers cannot reach it.
- */
+/* A call of js_node_allow_leadership, for all shards. A server must not lead an account's streams while the
+ * account's clients on other servers cannot reach it. */
 struct permission {
     struct js_node *node;
     bool on;

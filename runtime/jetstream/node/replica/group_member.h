@@ -19,42 +19,47 @@ struct replica_config {
     /* The stream applies no entry until the consumers that were assigned with it are open, because interest
      * and work queue retention depend on them. */
     bool awaits_consumers;
-    bool migrating;   /* a stream's assignment has a target; see stream_set_migrating */
+    bool migrating;   /* The stream's assignment has a migration target; see stream_set_migrating. */
     bool creates;     /* the assignment creates the stream, so no update has changed its configuration */
     bool extra;       /* see js_quota_set_extra */
     raft_id founder;  /* the only member that had the messages when the group began, or 0 */
     bool awaits_copy; /* the stream has had data, so this replica must not lead while it is empty */
     struct raft_assignment assignment; /* without `lost_copy` */
     bool unrestored;                   /* see copy_lacks_backup */
-    slice state;         /* a restored consumer's initial state; see consumer_instance_set_initial_state */
-    uint64_t meta_index; /* of a consumer's creation or update, for replica_knows_consumer */
+    slice state; /* a restored consumer's initial state; see consumer_instance_set_initial_state */
+    /* The meta log index of a consumer's creation or update, for replica_knows_consumer. */
+    uint64_t meta_index;
 };
 
 /* The first field of both kinds of replica. */
 struct group_member {
     struct hosted_stream *stream;
     struct js_node *node;
-    struct raft_group *group;          /* NULL: not joined yet, or closed */
-    struct js_group_config config;     /* its name and peers lie in the replica's allocation */
-    bool creates;                      /* as in replica_config */
-    bool gave_up;                      /* a write has failed, so it must not be elected again */
-    bool barred;                       /* by js_node_allow_leadership */
-    bool awaits_copy;                  /* it does not campaign; see group_member_check_copy */
+    struct raft_group *group;      /* NULL: not joined yet, or closed */
+    struct js_group_config config; /* The group's name and peers point into the replica's allocation. */
+    bool creates;                  /* as in replica_config */
+    bool gave_up;                  /* A write has failed, so this member must not be elected again. */
+    bool barred;                   /* js_node_allow_leadership has barred this member from leading. */
+    /* The member does not campaign until it has data; see group_member_check_copy. */
+    bool awaits_copy;
     bool commits_written;              /* see group_member_follow_replica_ack */
     struct raft_assignment assignment; /* as in replica_config */
-    int64_t since;                     /* when it began to lead */
-    raft_id awaited;                   /* as in struct migration */
+    int64_t since;                     /* The wall time at which this member began to lead. */
+    /* A removed replica that may have the only copy of acknowledged data, or 0; see struct migration. */
+    raft_id awaited;
     struct leader_check *check;
-    uint64_t assigned;    /* the sum of the assigned peers' IDs */
-    const char *consumer; /* its name, or NULL for a stream */
+    /* The sum of the assigned peers' IDs, which serves to compare them with the group's members. */
+    uint64_t assigned;
+    const char *consumer; /* The consumer's name, or NULL for a stream. */
     struct handover handover;
     struct leader_wait unled;
-    uint64_t left_to_leader; /* the meta index of the last change whose reply it has left to the leader */
+    /* The meta index of the last change whose reply this member has left to the leader. */
+    uint64_t left_to_leader;
 };
 
-/* An empty replica on a new volume votes, but neither it nor its consumers campaign. Otherwise a group that
- * has only such members would begin a second history with the terms and indexes of the first. This call, for
- * a stream's member, ends that wait if a leader has sent entries. */
+/* Lets a stream's member and its consumers campaign again once a leader has sent entries. Until then an empty
+ * replica on a new volume votes, but neither it nor its consumers campaign. Otherwise a group that has only
+ * such members would begin a second history with the terms and indexes of the first. */
 void group_member_check_copy(struct group_member *);
 
 /* Returns the stream's member, or NULL for an R1 stream. */
@@ -70,8 +75,8 @@ static inline struct raft_group *replica_group(const struct hosted_stream *h)
 /* Returns whether the member belongs to the wanted group. If so, a learner that `wanted` no longer names as
  * one becomes a voting member, whatever its log says. `member` and `wanted` may be NULL. */
 bool group_member_stays(struct group_member *, const struct replica_config *wanted);
-/* Queues the rest of the log for a follower that is about to go on alone. After a restart it does not know
- * that its last entries are committed. The member may be NULL. */
+/* Queues the rest of the log to be applied, for a follower that is about to continue as R1. After a restart
+ * it does not know that its last entries are committed. The member may be NULL. */
 void group_member_take_rest(const struct group_member *);
 /* Starts a migration if this server leads other members than the assigned ones, as after a rollback. */
 void group_member_check_peers(const struct group_member *);
@@ -81,8 +86,8 @@ void group_member_check_peers(const struct group_member *);
  * docs/durability.md lists. The stream must be open. */
 void group_member_follow_replica_ack(struct group_member *, bool always_synced);
 
-/* For a leader: returns whether that member cannot serve and is still being sent entries or messages. It
- * would not campaign if it were handed the lead. */
+/* For a leader: returns whether that peer cannot serve and is still being sent entries or messages. Such a
+ * peer would not campaign if it were handed the leadership. */
 bool group_member_is_catching_up(const struct group_member *, raft_id);
 
 /* Returns the member of the consumer, or of the stream if that name is empty, or NULL. */
@@ -108,7 +113,7 @@ void group_member_give_up(struct group_member *);
 /* Begins the `cluster` object of an info, and leaves it open. `leader` is 0 if none is to be named. */
 void group_member_put(const struct group_member *, raft_id leader, bool leads, struct codec_json_writer *);
 
-/* Returns an error for the health check, which may lie in `text`, or NULL. */
+/* Returns an error text for the health check, which may point into `text`, or NULL. */
 const char *group_member_health_error(const struct group_member *, char text[JS_HEALTH_TEXT]);
 /* For checked builds: asserts that Raft and the group agree on the term in which this member leads, and that
  * Raft's indexes are in order. */
@@ -150,7 +155,7 @@ void group_advise_full(const struct hosted_stream *);
 
 /* The wait of an elected replica whose server may lack its configuration. Zeroed memory does not wait. */
 struct config_wait {
-    int64_t due; /* monotonic: when it next acts */
+    int64_t due; /* The monotonic time of the next step of the wait. */
     uint64_t barrier;
 };
 

@@ -10,12 +10,12 @@ struct waiter_queue {
 };
 
 struct leader_check {
-    struct internal_sub box; /* first */
+    struct internal_sub box; /* Must be the first member. */
     struct js_shard *shard;
     const struct group_member *member; /* NULL: the check is closed */
     struct term_probe probe;
-    struct read_index point;   /* on the monotonic clock */
-    struct waiter_queue asked; /* they came before the probe that is in flight */
+    struct read_index point;   /* The state of the ReadIndex round. Its times are monotonic. */
+    struct waiter_queue asked; /* The waiters that arrived before the probe in flight was sent. */
     struct waiter_queue later;
     struct net_timer timer;
 };
@@ -37,7 +37,8 @@ static void send_probe(void *ctx, bool new_inbox)
     term_probe_send(&c->probe, c->member, new_inbox);
 }
 
-/* A member that this server has not heard of yet may be online. */
+/* Returns whether too many members are known to be offline for a quorum. A member that this server does not
+ * know yet counts as online. */
 static bool quorum_is_offline(const struct js_cluster *cluster, const struct raft_status *s)
 {
     uint32_t reachable = 0;
@@ -48,11 +49,12 @@ static bool quorum_is_offline(const struct js_cluster *cluster, const struct raf
     return reachable < s->quorum;
 }
 
-/* Returns whether it has called the waiters in `asked`. */
+/* Advances the check. Returns true if it has reached a verdict and called the waiters in `asked`. */
 static bool decide(struct leader_check *c)
 {
     const struct js_cluster *cluster = c->shard->node->cluster;
-    const struct read_link link = {.ctx = c, .request_terms = send_probe}; /* a leader sends nothing else */
+    /* A leader needs no other callback. */
+    const struct read_link link = {.ctx = c, .request_terms = send_probe};
     const struct raft_status s = js_group_state(c->member->group);
     const struct read_view scene = {.leader = js_cluster_self(cluster),
                                     .term = s.term,
@@ -134,7 +136,7 @@ void leader_check_close(struct group_member *m)
 /* ---- refusals of publishes ---- */
 
 struct conflict {
-    struct held_request held; /* first */
+    struct held_request held; /* Must be the first member. */
     struct leader_waiter waiter;
     struct hosted_stream *stream;
 };

@@ -32,7 +32,8 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
         replica_repair_receive(&r->repair, l);
     else if (l->tag == REST_TAG)
         replica_rest_receive(r, l);
-    else if (l->tag == READS_TAG && l->data.len > 0) /* A ReadIndex request is empty. */
+    /* A ReadIndex request is empty, so this one is a follower's request to rest. */
+    else if (l->tag == READS_TAG && l->data.len > 0)
         replica_rest_advise(r, l);
     else if (l->tag >= READS_TERM_TAG)
         reads_receive(&r->reads, l);
@@ -45,8 +46,8 @@ static bool on_internal_msg(struct internal_sub *box, const struct internal_msg 
 
 /* ---- the engine's callbacks ---- */
 
-/* As in the Go server, an account's statistics include the replication that the system account carries for
- * it. */
+/* Proposes entries, and adds their replication to the account's route statistics. As in the Go server, those
+ * include the traffic that the system account carries for the account. */
 static enum raft_rc on_propose(void *ctx, uint64_t term, const struct raft_entry *entries, size_t count)
 {
     const struct replica *r = ctx;
@@ -108,7 +109,8 @@ static void on_trouble(void *ctx, enum stream_group_trouble trouble, const char 
     struct hosted_stream *h = r->member.stream;
     log_about(r->member.node->options.log, LOG_ERR, hosted_names(h, SLICE_EMPTY),
               "JetStream cluster stream '%.*s > %s': %s", LOG_SLICE(h->account->name), h->name, why);
-    /* A reset would empty a memory stream at once, and every replica may have met the same entry. */
+    /* A memory stream is not reset, because that would empty it at once, and every replica may have failed on
+     * the same entry. */
     if (trouble == STREAM_GROUP_RESET && !is_in_memory(h)) {
         js_replicas_reset(h);
         return;
@@ -141,7 +143,8 @@ static bool may_extend(void *ctx)
     return true;
 }
 
-/* A replica that has to fetch messages must not lead, because the others would leave its requests to it. */
+/* Pauses or resumes the Raft group while this replica fetches messages. A leader steps down first, because
+ * the other members would leave the stream's requests to a replica that cannot serve them. */
 static void on_pause(void *ctx, bool on)
 {
     if (on && js_group_state(((struct group_member *)ctx)->group).role == RAFT_LEADER)
@@ -183,7 +186,8 @@ static void on_state(void *ctx, uint64_t index, slice data)
 
 /* ---- turns ---- */
 
-/* Tells the stream when it is the only member, before the meta leader can learn that and delete the log. */
+/* Passes changes of the group's members on to the stream and its tier. The stream must learn that it is the
+ * only member before the meta leader can learn that and delete the log. */
 static void follow_members(struct replica *r)
 {
     const struct raft_status s = js_group_state(r->member.group);
@@ -195,7 +199,8 @@ static void follow_members(struct replica *r)
     bool is_member = false;
     for (uint32_t i = 0; i < s.peers.count; i++)
         is_member |= s.peers.ids[i] == js_cluster_self(r->member.node->cluster);
-    hosted_stream_withdraw_gets(r->member.stream, !is_member && s.leader != 0); /* It closes next. */
+    /* A replica that was removed from the group is about to close. */
+    hosted_stream_withdraw_gets(r->member.stream, !is_member && s.leader != 0);
     stream_log_may_end(r->member.stream->engine, s.peers.count == 1);
 }
 
@@ -210,8 +215,9 @@ bool replica_lacks_tier(const struct replica *r)
            tier_service_is_unusable(r->member.node->options.tier);
 }
 
-/* Returns whether the replica cannot serve its stream: it has no room or tier, or is not current. One that
- * was opened again does not know what it has missed before it has heard of a leader. */
+/* Returns whether the replica cannot serve its stream: it lacks room or its tier, or is not current. A
+ * reopened replica counts as lagging until it has seen a leader, because it cannot know what it has
+ * missed. */
 static bool is_lagging(const struct replica *r)
 {
     if (r->member.group == NULL)
@@ -479,8 +485,8 @@ bool replica_release(struct hosted_stream *h)
     return true;
 }
 
-/* A leader that fails on an entry steps down. So one that sends heartbeats well after this member has first
- * seen it, in the same term, has applied the entry on which this member has failed. */
+/* A leader that fails on an entry steps down. So a leader that still sends heartbeats well after this member
+ * first saw it, in the same term, has applied the entry on which this member failed. */
 bool replica_may_reopen(struct hosted_stream *h)
 {
     JS_ASSERT_OWNER(h->shard);
@@ -492,7 +498,8 @@ bool replica_may_reopen(struct hosted_stream *h)
     const struct raft_status s = js_group_state(r->member.group);
     struct stream_group_status applier;
     stream_group_status(r->engine, &applier);
-    if (!applier.broken || s.role == RAFT_CLOSED) /* A consumer or the log has failed, and no entry. */
+    /* The failure was that of a consumer or of the log, not of applying an entry. */
+    if (!applier.broken || s.role == RAFT_CLOSED)
         return true;
     if (s.leader == 0 || s.term != r->witness.term) {
         r->witness.term = s.leader != 0 ? s.term : 0;

@@ -10,11 +10,13 @@
  *   replica_lead.c      changes of leader            replica_requests.c  purges, deletes and reads
  *   replica_link.c      the transport of catch-ups   replica_rollback.c  disks from different times
  *   replica_repair.c    repair and scrub             replica_room.c      notices of a full disk
- *   group_member.c      what consumers have too      leader_check.c      is this still the leader
+ *   group_member.c      shared with consumers      leader_check.c      confirms the leadership
  *   group_advise.c      advisories                   term_probe.c        the terms of the members
  *   replica_rest.c      a follower without room      config_watch.c      the meta group's configuration
  *
- * Owner thread: the stream's loop. */
+ * Owner thread: the stream's loop.
+ *
+ * Tests: test_cluster_reads, test_repair_sim, test_no_room, test_rollback */
 #ifndef JETSTREAM_NODE_REPLICA_H
 #define JETSTREAM_NODE_REPLICA_H
 
@@ -90,9 +92,10 @@ bool replica_may_reopen(struct hosted_stream *);
 
 /* Returns whether this server leads the stream; true for NULL. */
 bool replica_leads(const struct replica *);
-/* Returns whether it serves without its log, until its first election in a scale-up. */
+/* Returns whether the stream still serves without its Raft log, as it does until the first election of a
+ * scale-up. */
 bool replica_serves_alone(const struct replica *);
-/* Returns whether it leads the group, and the log has the stream's configuration; true for NULL. */
+/* Returns whether this server leads the group, and the log has the stream's configuration; true for NULL. */
 bool replica_is_configured_leader(const struct replica *);
 /* Returns whether this server knows a leader of the stream; true for NULL. */
 bool replica_has_leader(const struct replica *);
@@ -102,17 +105,18 @@ bool replica_knows_consumer(const struct replica *, uint64_t meta_index);
 
 /* ---- other queries ---- */
 
-/* Returns an error for the health check, which may lie in `text`, or NULL if the replica is healthy. */
+/* Returns an error text for the health check, which may point into `text`, or NULL if the replica is
+ * healthy. */
 const char *replica_health_error(const struct replica *, char text[JS_HEALTH_TEXT]);
 struct replica_damage {
-    bool is_broken;    /* It cannot write. */
-    bool is_damaged;   /* It lacks messages, and is being repaired. */
-    uint64_t lost;     /* the damaged messages that no replica had, at most */
-    bool rests;        /* It has stopped following for lack of room. */
-    bool awaits_limit; /* It rests, and only because of the server's storage limit. */
+    bool is_broken;    /* The replica cannot write. */
+    bool is_damaged;   /* The replica lacks messages, and is being repaired. */
+    uint64_t lost;     /* An upper bound on the number of damaged messages that no replica could supply. */
+    bool rests;        /* The replica has stopped following its leader for lack of room. */
+    bool awaits_limit; /* The replica has stopped following only because of the server's storage limit. */
 };
 struct replica_damage replica_damage_of(const struct replica *);
-/* Returns only its `is_broken`. */
+/* Returns only the `is_broken` of replica_damage_of. */
 bool replica_is_broken(const struct replica *);
 /* Returns whether the stream has made proposals that are not in the log yet. */
 bool replica_has_proposals(const struct replica *);
@@ -121,7 +125,7 @@ const struct js_lag *replica_check_lag(struct replica *);
 /* Returns whether the stream has a tier, which this server cannot use. */
 bool replica_lacks_tier(const struct replica *);
 
-enum { HANDOVER_TAG = 17 }; /* of a stream replica's subscription to its channel */
+enum { HANDOVER_TAG = 17 }; /* The tag of a stream replica's subscription to its handover channel. */
 /* Returns how many messages this server has yet to send to that peer in a catch-up. */
 uint64_t replica_lag(const struct replica *, slice peer);
 /* Returns the callbacks through which the stream's engine proposes entries. */

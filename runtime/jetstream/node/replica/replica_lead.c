@@ -13,7 +13,8 @@ static bool has_had_no_message(const struct hosted_stream *h)
     return last == 0 || last < stream_config(h->engine)->first_seq;
 }
 
-/* An elected replica that has never had a message proves that no other has one. */
+/* Returns true, and reports JS_EVENT_UNRESTORED, if an interrupted restore has left the stream without
+ * messages. An elected replica that has never had a message proves that no other replica has one. */
 static bool lacks_backup(const struct replica *r)
 {
     struct hosted_stream *h = r->member.stream;
@@ -24,16 +25,16 @@ static bool lacks_backup(const struct replica *r)
     return true;
 }
 
-/* A stream that is scaled up first syncs its messages and its new meta.inf, with whose old one a start would
- * serve it alone. Its tasks are paused during that update. */
+/* Returns whether a stream that is scaled up is still syncing its messages and its new meta.inf. With the old
+ * meta.inf, a restart would serve the stream as R1. The stream's tasks are paused during that update. */
 static bool prepares_for_log(const struct replica *r)
 {
     const struct hosted_stream *h = r->member.stream;
     return replica_role(r) == GROUP_ALONE && (h->tasks.is_paused || stream_awaits_sync(h->engine));
 }
 
-/* The founder announces its messages only after its first election, which makes the others electable too. One
- * of those would serve the stream empty. */
+/* The founder announces its messages only after its first election, which makes the other members electable
+ * too. Any of those would serve the stream without its messages. */
 bool replica_awaits_founder(const struct replica *r)
 {
     if (r->founder == 0 || r->founder == js_cluster_self(r->member.node->cluster) || r->member.group == NULL)
@@ -42,7 +43,7 @@ bool replica_awaits_founder(const struct replica *r)
     return s.leading && js_group_has_member(&s, r->founder) && has_had_no_message(r->member.stream);
 }
 
-/* The founder then announces its messages. */
+/* Steps down in favour of the founder once it is current. The founder then announces its messages. */
 bool replica_follow_founder(struct replica *r)
 {
     struct raft_peer_status p;
@@ -61,8 +62,8 @@ bool replica_may_lead(void *ctx)
            !lacks_backup(ctx) && !replica_awaits_founder(ctx);
 }
 
-/* Notes that a leader has served the stream. If that is another server, the stream exists without this
- * one's backup, so it must not be removed as an interrupted restore. */
+/* Notes that a leader has served the stream. If that leader is another server, the stream exists
+ * independently of this server's backup, so it must not be removed as an interrupted restore. */
 void replica_note_served(struct replica *r)
 {
     r->founder = 0;
@@ -88,7 +89,8 @@ void replica_on_note(void *ctx, const struct raft_effect *note)
         if (note->peer != 0) {
             leader_wait_drop(&r->member.unled);
             atomic_store(&h->role.leaderless, 0);
-            /* Before the founder has served, that leader only returns the lead to it. */
+            /* Until the founder has served, another leader proves nothing, because it only returns the
+             * leadership to the founder. */
             r->unrestored &= r->founder != 0;
             js_waiters_drop(&h->tasks.clients); /* the leader replies */
             stream_group_new_leader(r->engine);
@@ -124,7 +126,7 @@ void replica_on_note(void *ctx, const struct raft_effect *note)
         return;
     case RAFT_NOTE_CLOSED:
         if (raft_node_error(raft_group_node(r->member.group)) ==
-            -ECANCELED) /* by replica_check_copied_snapshot */
+            -ECANCELED) /* replica_check_copied_snapshot has discarded the log on purpose. */
             return;
         log_about(log, LOG_ERR, hosted_names(h, SLICE_EMPTY),
                   "JetStream cluster stream '%.*s > %s': its log could not be written: %s",
@@ -166,7 +168,7 @@ static void start_serving(struct replica *r, int64_t now)
     leader_wait_serve(&r->member.unled);
 }
 
-/* A stream that was alone serves without a break if it is ready to lead. */
+/* A stream that has served as R1 during a scale-up continues without a break if it is ready to lead. */
 void replica_follow_role(struct replica *r, enum group_role before, int64_t now)
 {
     struct hosted_stream *h = r->member.stream;

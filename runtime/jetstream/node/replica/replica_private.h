@@ -14,7 +14,7 @@
 /* ==== term_probe.c: asks the members of a Raft group for their terms.
  *
  * The probe is a vote request of term 0. No member grants it, and every member, midge or Go, replies with its
- * own term. The replies go to a read point (group_log/read_index.h), which also repeats a probe
+ * own term. The replies go to a struct read_index (group_log/read_index.h), which also repeats a probe
  * that was lost.
  *
  * Zeroed memory with `shard`, `box` and `tag` set is the initial state. */
@@ -22,16 +22,16 @@
 struct term_probe {
     struct js_shard *shard;
     struct internal_sub *box; /* receives the replies */
-    uint32_t tag;             /* of their internal messages */
+    uint32_t tag;             /* The tag of the replies in that queue. */
 
     struct sub *sub;
-    struct account *account; /* of the subscription; a reference */
+    struct account *account; /* A counted reference to the account of the subscription. */
     char inbox[32];
 };
 
 /* Sends a probe. With `new_inbox`, replies to earlier probes are ignored from now on. */
 void term_probe_send(struct term_probe *, const struct group_member *, bool new_inbox);
-/* Passes an internal message with the probe's tag on to the read point. */
+/* Passes an internal message with the probe's tag on to the ReadIndex state. */
 void term_probe_receive(const struct term_probe *, const struct internal_msg *, struct read_index *);
 /* Unsubscribes. The probe may be used again. */
 void term_probe_close(struct term_probe *);
@@ -51,7 +51,7 @@ void term_probe_close(struct term_probe *);
  * `stale_reads` is off. With that option off or a quorum online, requests to consumers wait for a leader. */
 
 #define READS_INBOX 64
-/* The tags of its internal subscriptions begin with these. */
+/* The first tags of the internal subscriptions for reads. */
 enum { READS_TERM_TAG = 1, READS_TAG };
 
 /* Part of a replica, which zeroes it and fills in `terms` and the fields up to `name`. */
@@ -64,10 +64,13 @@ struct replica_reads {
     bool damaged; /* messages are missing here, so other replicas serve the gets */
     char name[8]; /* the last token of the $JSC.READ subject; empty: the group has none */
 
-    struct held_queue asked, later; /* reads from before and after the ReadIndex request in flight */
-    unsigned served;                /* without a leader, in this turn */
-    bool due;                       /* those in `asked` can be served */
-    struct held_budget held;        /* Direct gets beyond its bound wait in the stream's own queue. */
+    /* The reads that arrived before the ReadIndex request in flight was sent, and those that arrived
+     * later. */
+    struct held_queue asked, later;
+    unsigned served; /* The number of reads served without a leader in this turn. */
+    bool due;        /* The reads in `asked` can be served. */
+    /* The budget of both queues. Direct gets beyond its bound wait in the stream's own queue. */
+    struct held_budget held;
     struct read_index point;
     struct sub *leader_sub, *answers;
     struct term_probe terms;
@@ -101,39 +104,41 @@ void reads_close(struct replica_reads *, bool answer);
 
 enum { REPAIR_TAG = 16 }; /* the tag of its internal subscriptions */
 
-/* Part of a replica; zeroed at first. */
+/* The notices of members whose disks are full (replica_room.c). It is part of a replica, and zeroed at
+ * first. */
 struct replica_room {
     struct {
         raft_id member;
-        int64_t until; /* its disk counts as full until then */
+        int64_t until; /* The member's disk counts as full until this time. */
     } notices[REPAIR_PEERS_MAX];
-    int64_t until;       /* the latest of those times */
-    int64_t next_notice; /* of this replica; 0 while it has room */
+    int64_t until;       /* The latest `until` of all notices. */
+    int64_t next_notice; /* The time at which this replica sends its next notice, or 0 while it has room. */
     struct net_timer timer;
 };
 
 struct replica_repair {
     struct replica_room room;
-    struct replica_reads *reads; /* leads to the stream, its group and the replica's message queue */
+    struct replica_reads *reads; /* Gives access to the stream, its group and the replica's message queue. */
     char sync[CATCHUP_SUBJECT_MAX];
     struct repair *engine; /* NULL before the first turn */
     struct sub *subs[2];
     uint64_t current_at; /* the store reflects no entry above this index; 0: not known yet */
     bool was_catching_up;
-    int64_t stuck_since; /* since when its catch-up has brought nothing; or 0 */
+    int64_t stuck_since; /* The time since which the replica's catch-up has brought no messages, or 0. */
     uint64_t stuck_at;   /* the store's last sequence at that time */
     struct net_timer timer;
     int64_t timer_at;
     struct net_timer scrub;
-    bool scrub_reserved; /* the timer ends at a time that the loop's budget has granted */
+    /* The scrub timer is set to a time that the loop's scrub budget has reserved for the next block. */
+    bool scrub_reserved;
 };
 
 /* Copies the group's catch-up subject. `reads` must stay valid until replica_repair_close. */
 void replica_repair_init(struct replica_repair *, struct replica_reads *, slice sync);
 /* Stops the scrub and frees the engine. The stream must still have its store. */
 void replica_repair_close(struct replica_repair *);
-/* replica_room.c, which uses the repair engine's subjects: runs a turn, takes a member's notice, and stops.
- */
+/* These functions of replica_room.c, which uses the repair engine's subjects, run a turn, handle a member's
+ * notice, and stop the timer. */
 void replica_room_turn(struct replica_repair *, const struct repair_view *);
 void replica_room_notified(struct replica_repair *, raft_id member, bool full, int64_t now);
 void replica_room_close(struct replica_repair *);
@@ -152,14 +157,15 @@ const char *replica_repair_health_error(const struct replica_repair *, char text
 /* Writes the field `repair` of a stream's `cluster` object, if there was any damage. */
 void replica_repair_put(const struct replica_repair *, struct codec_json_writer *);
 
-/* ==== replica_rest.c: stops a follower whose server has no room, while its leader can spare it. */
+/* ==== replica_rest.c: suspends ("rests") a follower whose server has no room, while the group has a quorum
+ * without it. */
 
 enum { REST_TAG = 18 }; /* the tag of its internal subscription */
 
 /* The leader's reply. Its values are part of the protocol. */
 enum rest_advice {
-    REST_FITS,   /* The leader's copy is within the follower's allowance. */
-    REST_NEEDED, /* It is not, but no quorum has room without the follower. */
+    REST_FITS,   /* The leader's replica is within the follower's allowance. */
+    REST_NEEDED, /* The stream exceeds the allowance, but no quorum has room without the follower. */
     REST_SPARE,
 };
 
@@ -173,9 +179,9 @@ struct rest_request {
 /* Part of a replica; zeroed at first. Invariant after a turn: while `flags` is 0, the replica does not rest,
  * and has neither advice nor a subscription. */
 struct replica_rest {
-    /* As a follower. */
-    uint8_t flags; /* of its last request; 0 while it has room */
-    raft_id asked; /* the leader at that time */
+    /* The fields for the follower's side. */
+    uint8_t flags; /* The flags of the follower's last request, or 0 while it has room. */
+    raft_id asked; /* The leader to which the last request went. */
     int64_t ask_at;
     uint64_t allowance;
     enum rest_advice advice;
@@ -184,7 +190,7 @@ struct replica_rest {
     struct sub *replies;
     char inbox[8];
 
-    /* As the leader. */
+    /* The fields for the leader's side. */
     struct rest_request requests[RAFT_ASSIGNED_MAX];
     int64_t requests_until;
 };
@@ -196,7 +202,7 @@ void replica_rest_advise(struct replica *, const struct internal_msg *);
 void replica_rest_receive(struct replica *, const struct internal_msg *);
 /* Returns a static text for the health check, or NULL if the replica follows. */
 const char *replica_rest_health_error(const struct replica *);
-/* As in struct replica_damage. */
+/* Returns the `awaits_limit` of struct replica_damage. */
 bool replica_rest_awaits_limit(const struct replica *);
 void replica_rest_close(struct replica *);
 
@@ -209,8 +215,8 @@ void replica_rest_close(struct replica *);
 struct config_watch {
     struct js_mark_watcher watcher;
     uint64_t informed_mark;  /* hosted_tasks.mark when the group was last informed; 0: never */
-    uint64_t tracked_mark;   /* the same for the sources */
-    uint64_t interest_index; /* stream_group_interest_index, when consumers last heard of it */
+    uint64_t tracked_mark;   /* hosted_tasks.mark when the tracking of the sources was last updated. */
+    uint64_t interest_index; /* stream_group_interest_index at the last call of config_watch_knows_more. */
     struct config_wait wait;
     /* The term whose leader has written no policy, and since when (monotonic) this follower is current in it.
      */
@@ -241,17 +247,17 @@ struct replica {
     struct group_member member; /* must be first */
     struct internal_sub box;    /* the queue of messages from the system account */
     struct account *system;
-    struct names subs; /* of the catch-ups, by subject */
+    struct names subs; /* The subscriptions of the catch-ups, by subject. */
     struct sub *handovers;
     struct stream_group *engine;
     struct {
         uint64_t term;
         int64_t since;
-    } witness;             /* for replica_may_reopen: the first sight of a leader in that term */
+    } witness; /* For replica_may_reopen: a term, and the time at which this member first saw its leader. */
     bool regrouped;        /* the group's members have changed since the last turn */
     bool awaits_consumers; /* as in replica_config */
-    bool unrestored;       /* likewise, until another server serves as leader */
-    raft_id founder;       /* likewise, until the log shows that a leader has served */
+    bool unrestored;       /* As in replica_config, until another server serves as leader. */
+    raft_id founder;       /* As in replica_config, until the log shows that a leader has served. */
     char unsubscribed[64]; /* the subject of a subscription that has failed, or empty */
     struct net_timer timer;
     struct replica_reads reads;
@@ -291,7 +297,7 @@ bool replica_link_retry(struct replica *);
 
 /* ==== replica_rollback.c: notices that the disks of the members are from different times. */
 
-/* Gives up a copy that has what a rollback has taken from its peers. */
+/* Discards this replica, because it has entries that a rollback has taken from its peers. */
 void replica_yield_to_rollback(struct replica *);
 /* Implements stream_group_sink.check_epochs. */
 void replica_check_epochs(void *ctx);
@@ -304,9 +310,10 @@ void replica_check_copied_snapshot(struct replica *);
 
 /* ==== replica_lead.c: when an elected replica begins to serve, and what follows a change of leader. */
 
-/* Returns whether this elected replica lacks the messages with which another has founded the group. */
+/* Returns whether this elected replica lacks the messages with which another member, the founder, began the
+ * group. */
 bool replica_awaits_founder(const struct replica *);
-/* Returns the lead to the founder. Returns true while that one is away. */
+/* Returns the leadership to the founder. Returns true while this replica still waits for the founder. */
 bool replica_follow_founder(struct replica *);
 /* Implements stream_group_sink.may_lead. */
 bool replica_may_lead(void *ctx);
@@ -314,7 +321,8 @@ bool replica_may_lead(void *ctx);
 void replica_note_served(struct replica *);
 /* Implements raft_upper.note. */
 void replica_on_note(void *ctx, const struct raft_effect *note);
-/* Makes the hosted stream follow the role, which was `before` when the group's turn began. */
+/* Starts or stops serving after a change of the replica's role. `before` is the role when the group's turn
+ * began. */
 void replica_follow_role(struct replica *, enum group_role before, int64_t now);
 
 /* ==== replica_requests.c: purges, deletes and reads. */

@@ -10,15 +10,15 @@
 enum tag { TAG_ASKED = READS_TAG, TAG_ANSWER };
 enum {
     ANSWER_LEN = 24,
-    GETS_PER_TURN = 256 /* gets that one turn answers */
+    GETS_PER_TURN = 256 /* The most gets that one turn serves. */
 };
 
 /* ---- gets that wait ---- */
 
 struct held_get {
-    struct held_request held; /* first */
+    struct held_request held; /* Must be the first member. */
     void (*answer)(struct hosted_stream *, const struct stream_message *, int64_t now);
-    void (*confirmed)(void *ctx, bool current); /* in place of `answer` */
+    void (*confirmed)(void *ctx, bool current); /* If set, this function is called instead of `answer`. */
     void *ctx;
 };
 
@@ -207,8 +207,8 @@ static bool pass_to_peer(void *ctx, struct held_request *held)
            js_shard_send(r->stream->shard, r->stream->account, &out) == DELIVERY_YES;
 }
 
-/* Marks or refuses a get. A consumer's request cannot be marked, so it waits while a leader can be elected.
- */
+/* Serves a read while the group has no leader: a get is flagged as stale or refused. A consumer's request
+ * cannot be flagged, so it waits while a leader can be elected. Returns false if the read stays queued. */
 static bool serve_without_leader(void *ctx, struct held_request *held)
 {
     struct replica_reads *r = ctx;
@@ -239,8 +239,8 @@ static void pass_on(struct replica_reads *r)
         read_index_cancel(&r->point);
 }
 
-/* A replica that was far behind takes gets again when it has caught up, or when nobody leads: it may be the
- * only one that is left. */
+/* Subscribes to direct gets again once a replica that lagged has caught up, or when the group has no leader,
+ * because this replica may be the only one left. */
 static void come_back(struct replica_reads *r)
 {
     struct raft_status s;
@@ -250,7 +250,8 @@ static void come_back(struct replica_reads *r)
         step_back(r, false);
 }
 
-/* A replica that cannot write hears of no leader, and its store may return errors. */
+/* Returns whether this replica should leave reads to its peers, because it is damaged, lacks its tier or
+ * cannot write. A replica that cannot write learns of no leader, and its store may return errors. */
 static bool leaves_reads(const struct replica_reads *r)
 {
     if (replica_lacks_tier(r->stream->replica) && !replica_leads(r->stream->replica) &&
@@ -310,7 +311,7 @@ int64_t reads_at(const struct replica_reads *r)
 
 void reads_lead(struct replica_reads *r, bool on)
 {
-    if (on && r->name[0] != 0) /* The next turn repeats it after a failure. */
+    if (on && r->name[0] != 0) /* After a failure the next turn subscribes again. */
         (void)js_subscribe(r->box, r->system, &r->leader_sub, TAG_ASKED, "$JSC.READ.%.8s", r->name);
     else
         js_unsubscribe(r->box, r->system, &r->leader_sub, 1);

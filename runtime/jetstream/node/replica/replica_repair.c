@@ -4,11 +4,12 @@
 #include "jetstream/stream/restored.h"
 #include "store/repair.h"
 
-#define CATCHUP_STUCK    (20 * RAFT_S)
-#define SCRUB_FIRST      (5 * RAFT_S) /* after the stream was opened */
-#define SCRUB_PAUSE_MIN  (30 * RAFT_S)
-#define SCRUB_PAUSE_MAX  (INT64_C(86400) * RAFT_S)
-#define SCRUB_PAUSE_EACH 16384u /* bytes of the stream for each second between two passes */
+#define CATCHUP_STUCK   (20 * RAFT_S)
+#define SCRUB_FIRST     (5 * RAFT_S) /* The delay of the first scrub after the stream was opened. */
+#define SCRUB_PAUSE_MIN (30 * RAFT_S)
+#define SCRUB_PAUSE_MAX (INT64_C(86400) * RAFT_S)
+/* The pause between two scrub passes is one second for this many bytes of the stream. */
+#define SCRUB_PAUSE_EACH 16384u
 
 static struct hosted_stream *stream_of(const struct replica_repair *r)
 {
@@ -112,7 +113,7 @@ static void on_scrub(void *ctx)
     uint64_t bytes = more ? store_scrub_size(store_of(r)) : 0;
     r->scrub_reserved = bytes > 0;
     if (more && bytes == 0)
-        (void)store_scrub_next(store_of(r)); /* there is no block left, and it ends the pass */
+        (void)store_scrub_next(store_of(r)); /* No block is left, so this call ends the pass. */
     int64_t at =
         bytes > 0 ? js_cluster_reserve_scrub(cluster_of(r), l->index, bytes) : l->now + scrub_pause(r);
     net_arm(l, &r->scrub, at, on_scrub, r);
@@ -130,8 +131,9 @@ static uint32_t offline_members(const struct replica_repair *r, const struct raf
     return offline;
 }
 
-/* A restart or a catch-up leaves the store ahead of the log. It is ahead of no index that the leader has
- * committed since, so peers that have applied that much can be compared with it. */
+/* Returns the replica's state for the repair engine. A restart or a catch-up can leave the store ahead of the
+ * log, but not ahead of an index that the leader has committed since. That index becomes `current_at`, and
+ * peers that have applied it can be compared with this store. */
 static struct repair_view look(struct replica_repair *r)
 {
     struct stream_group_status g;
@@ -169,12 +171,12 @@ static void open_engine(struct replica_repair *r)
     env_random(l->env, &random, sizeof random);
     r->engine =
         repair_new(&sink, stream_of(r)->engine, js_cluster_self(cluster_of(r)), slice_str(r->sync), random);
-    if (r->engine != NULL) /* else it is tried again in the next turn */
+    if (r->engine != NULL) /* After an allocation failure the next turn tries again. */
         net_arm(l, &r->scrub, l->now + SCRUB_FIRST, on_scrub, r);
 }
 
-/* An unverified replica without a leader cannot check itself, and probably has no hole: it goes on answering.
- */
+/* Sets which reads the store holds back. An unverified replica without a leader keeps serving, because it
+ * cannot verify itself and probably has no gap. */
 static void set_guard(struct replica_repair *r)
 {
     const struct raft_status s = js_group_state(r->reads->member->group);
@@ -198,8 +200,9 @@ bool replica_repair_before(struct replica_repair *r)
     return repair_holds_log(r->engine);
 }
 
-/* Without a leader any whole replica that has the messages serves a catch-up. A damaged one serves none. A
- * replica that is catching up does not campaign, and so remembers a leader that has left the group. */
+/* Returns whether no member can serve this replica's catch-up. Without a leader, any intact replica that has
+ * the messages serves one; a damaged replica serves none. The leader is checked against the members, because
+ * a replica that is catching up does not campaign, and so remembers a leader that has left the group. */
 static bool nobody_can_serve(const struct replica_repair *r, const struct repair_view *v)
 {
     struct repair_status s;
@@ -214,8 +217,9 @@ static bool nobody_can_serve(const struct replica_repair *r, const struct repair
     return !has_leader && v->offline == 0;
 }
 
-/* Hands the rest of such a catch-up to the repair, which damaged replicas serve too. The messages are then on
- * record as missing, so this timeout gives nothing up. The catch-up's own retries bring the turns. */
+/* Hands the rest of a stuck catch-up to the repair, which damaged replicas serve too. The messages are then
+ * recorded as missing, so this timeout gives up no data. It needs no timer, because the catch-up's own
+ * retries cause turns. */
 static void end_stuck_catchup(struct replica_repair *r, const struct repair_view *v)
 {
     struct store_state st;
@@ -259,7 +263,8 @@ void replica_repair_after(struct replica_repair *r)
     end_stuck_catchup(r, &v);
     bool awaited = repair_awaited(r->engine) != 0;
     int64_t at = repair_turn(r->engine, &v);
-    /* Whichever replica is elected cannot lead during that wait, so the API must not leave requests to it. */
+    /* While the repair waits for a member, no elected replica can lead, so the API must not leave requests to
+     * a leader. */
     if (repair_awaited(r->engine) != 0)
         atomic_store(&stream_of(r)->role.leaderless, v.now - HOSTED_LEADERLESS_NS - 1);
     else if (awaited && v.leader != 0)

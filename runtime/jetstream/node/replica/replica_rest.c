@@ -3,7 +3,7 @@
  * A follower whose server has reached its storage limit, or has only the disk's headroom left, asks the
  * leader once a second what to do. The request goes to the subject of the ReadIndex requests, and has the
  * follower's ID, its *allowance* (eight bytes each) and a byte of flags. The allowance is the size to which
- * the follower could let its copy grow. The reply is one byte, an enum rest_advice.
+ * the follower could let its replica grow. The reply is one byte, an enum rest_advice.
  *
  * A replica *rests* while the leader says that a quorum can do without it: it takes no entries and fetches no
  * messages. It still votes. The advice expires, so a replica whose leader is gone, or is a Go server or an
@@ -17,8 +17,10 @@
 
 #define ASK_EVERY    NS_PER_SECOND
 #define ADVICE_HOLDS (3 * NS_PER_SECOND)
-#define RETURN_TAKES (2 * RAFT_HEARTBEAT) /* until a replica has asked for the entries that it has missed */
-/* Servers with equal limits fill up a few messages apart, and a stream of constant size varies a little. */
+/* The time that a replica needs, after a rest, to request the entries that it has missed. */
+#define RETURN_TAKES (2 * RAFT_HEARTBEAT)
+/* The bytes by which a replica without room may still grow. Servers with equal limits fill up a few messages
+ * apart, and a stream of constant size varies a little. */
 #define GROWTH_TOLERATED (UINT64_C(64) << 10)
 
 enum { REQUEST_LEN = 17 };
@@ -27,7 +29,7 @@ enum {
     AT_LIMIT = 1,
     DISK_FULL = 2,
     DISK_EXHAUSTED = 4, /* Three quarters of the headroom are gone too. */
-    HAS_GROWN = 8,      /* The follower's own copy exceeds the allowance. */
+    HAS_GROWN = 8,      /* The follower's own replica exceeds the allowance. */
     RESTS = 16,
 };
 
@@ -61,7 +63,8 @@ static void keep_request(struct replica_rest *rest, struct rest_request request)
     rest->requests_until = request.until;
 }
 
-/* A server that is still being added would never complete that change if it rested. */
+/* Returns whether a quorum with room remains without that member. A server that is still being added cannot
+ * be spared, because it would never complete that change if it rested. */
 static bool can_spare(const struct replica *r, raft_id member, int64_t now)
 {
     const struct raft_status s = js_group_state(r->member.group);
@@ -73,8 +76,9 @@ static bool can_spare(const struct replica *r, raft_id member, int64_t now)
     return js_group_has_member(&s, member) && able >= s.quorum;
 }
 
-/* A member that is away counts as having room, so a restart refuses nothing. replica_room.c refuses publishes
- * if only disks are full. */
+/* Returns whether storage limits leave no quorum of members with room. An offline member counts as having
+ * room, so a restart causes no refusals. If only disks are full, replica_room.c refuses the publishes
+ * instead. */
 static bool limits_leave_no_quorum(const struct replica *r, int64_t now)
 {
     const struct raft_status s = js_group_state(r->member.group);
@@ -102,7 +106,8 @@ void replica_rest_advise(struct replica *r, const struct internal_msg *l)
     const uint8_t advice = find_shortage(r, member, now) == NULL ? REST_FITS
                            : can_spare(r, member, now)           ? REST_SPARE
                                                                  : REST_NEEDED;
-    /* Otherwise the follower would store the messages of the log before it reaches their removal. */
+    /* The log is compacted, or the returning follower would store its messages before it reaches their
+     * removal. */
     if (advice != REST_SPARE && (flags & RESTS) != 0)
         stream_group_compact_soon(r->engine, true);
     send_system(r, l->reply, SLICE_EMPTY, slice_make(&advice, 1));
@@ -120,7 +125,7 @@ void replica_rest_receive(struct replica *r, const struct internal_msg *l)
         return;
     rest->advice = (enum rest_advice)l->data.ptr[0];
     rest->advice_until = js_shard_now(r->member.stream->shard) + ADVICE_HOLDS;
-    /* After REST_FITS the rest runs out, which gives the leader time for its snapshot. */
+    /* After REST_FITS the rest continues until it expires, which gives the leader time for its snapshot. */
     if (rest->advice != REST_FITS)
         rest->rests_until = rest->advice == REST_SPARE ? rest->advice_until : 0;
     hosted_stream_wake(r->member.stream);
@@ -136,7 +141,8 @@ static uint8_t shortages_of(const struct hosted_stream *h)
     return flags;
 }
 
-/* It asks at once when anything has changed, because a second of writes can exceed the headroom. */
+/* Sends the leader a request to rest, once a second. It sends one at once when the flags or the leader have
+ * changed, because a second of writes can exceed the headroom. */
 static void ask(struct replica *r, uint8_t flags, int64_t now)
 {
     struct replica_rest *rest = &r->rest;
@@ -162,14 +168,16 @@ static void ask(struct replica *r, uint8_t flags, int64_t now)
     snprintf(reply, sizeof reply, "$JSC.R.%.8s", rest->inbox);
     snprintf(subject, sizeof subject, "$JSC.READ.%.8s", r->reads.name);
     memcpy(body, &self, sizeof self);
-    /* On an exhausted disk, following is only worth its log if that frees much. */
+    /* On an exhausted disk the allowance is halved: following writes to the log, which is only worthwhile if
+     * it frees much space. */
     put_u64(body + 8, (flags & DISK_EXHAUSTED) != 0 ? (bytes + s.log_bytes) / 2 : rest->allowance);
     body[16] = flags;
     if (r->reads.name[0] != 0 && js_subscribe(&r->box, r->system, &rest->replies, REST_TAG, "%s", reply))
         send_system(r, slice_str(subject), slice_str(reply), slice_make(body, sizeof body));
 }
 
-/* A replica that only fetches no messages still acknowledges entries, so its group can commit a purge. */
+/* Returns whether the replica may fetch messages in a catch-up. A replica that may not, but does not rest,
+ * still acknowledges entries, so its group can commit a purge. */
 static bool may_fetch(const struct replica_rest *rest, int64_t now)
 {
     /* The leader's snapshot first has to replace the old log, whose messages may be removed by now. */
@@ -214,12 +222,13 @@ int64_t replica_rest_turn(struct replica *r, int64_t now)
         rest->rests_until = rest->advice_until = 0;
     }
     rest->rests = now < rest->rests_until && js_group_state(r->member.group).role == RAFT_FOLLOWER;
-    if (rest->rests || rested) /* A log that was opened again has forgotten it. */
+    /* The event is repeated in each turn, because a log that was reopened has forgotten it. */
+    if (rest->rests || rested)
         js_group_event(r->member.group, (struct raft_event){.type = RAFT_EV_RESOURCES, .on = rest->rests});
     if (rest->rests != rested)
         log_change(r);
     stream_group_postpone_fetch(r->engine, !may_fetch(rest, now), now);
-    /* Without a leader it applies its log, or it could not be elected. */
+    /* Without a leader the replica applies its log regardless, or it could not be elected. */
     bool fits = now < rest->advice_until && rest->advice == REST_FITS && may_fetch(rest, now);
     stream_group_spare_disk(r->engine, !fits && js_group_is_led_elsewhere(r->member.group));
     if (shortages != 0)

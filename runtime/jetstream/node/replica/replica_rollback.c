@@ -8,7 +8,8 @@ void replica_yield_to_rollback(struct replica *r)
     stream_group_diverged(r->engine, JS_ROLLBACK_TEXT);
 }
 
-/* Returns whether a replica that was at this place has followed a history that a later leader has lost. */
+/* Returns whether a replica that was at this log position has followed a history that a later leader has
+ * lost. */
 static bool is_lost(const struct replica *r, struct stream_epoch place)
 {
     const struct stream_epochs *all = stream_epochs(r->member.stream->engine);
@@ -17,8 +18,9 @@ static bool is_lost(const struct replica *r, struct stream_epoch place)
            (place.last > next->last || place.index >= next->index);
 }
 
-/* Raft cannot notice a rollback behind a leader's snapshot, or of the last entry that this replica has
- * applied. It may have applied the lost entries before its start, or while the others were cut off. */
+/* Raft cannot notice a rollback that a leader's snapshot covers, or one of the last entry that this replica
+ * has applied. The replica may have applied the lost entries before its start, or while the others were cut
+ * off. */
 void replica_check_epochs(void *ctx)
 {
     struct replica *r = ctx;
@@ -55,9 +57,9 @@ bool replica_is_rolled_back(const struct replica *r)
     return r->rolled_back;
 }
 
-/* A copy can have read the snapshot long after the messages, on every member. Nobody then has the messages in
- * between, and the snapshot would only remove the earlier ones. Without its log the member keeps its vote,
- * and follows any member whose log fits. */
+/* A copy of a running store can have read the snapshot long after the messages, on every member. No member
+ * then has the messages in between, and applying the snapshot would only remove the earlier ones. Without its
+ * log the member keeps its vote, and follows any member whose log fits. */
 void replica_check_copied_snapshot(struct replica *r)
 {
     const struct hosted_stream *h = r->member.stream;

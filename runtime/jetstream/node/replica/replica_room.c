@@ -58,7 +58,8 @@ void replica_room_notified(struct replica_repair *r, raft_id member, bool full, 
     room->notices[slot].member = member;
     room->notices[slot].until = full ? now + NOTICE_HOLDS : 0;
     room->until = now + NOTICE_HOLDS;
-    if (full) /* That member has to store this one's log before it can help to commit a purge. */
+    /* The log is compacted, because the full member has to store it before it can help to commit a purge. */
+    if (full)
         stream_group_compact_soon(r->reads->engine, false);
 }
 

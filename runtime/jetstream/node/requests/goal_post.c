@@ -41,7 +41,8 @@ static bool ends_stream(const struct js_goal *g)
     return g->consumer.len == 0 && (g->want == JS_WANT_CLOSED || g->want == JS_WANT_REMOVED);
 }
 
-/* Gives the name to a new stream. It takes the shard of one that is still ending, and waits for that. */
+/* Creates the hosted stream for a goal, and gives it the name. If a stream of that name is still `ending`,
+ * the new one takes the same shard and starts after it. Returns NULL on allocation failure. */
 static struct hosted_stream *add_stream(const struct js_goal *g, struct js_account *a,
                                         struct hosted_stream *ending)
 {
@@ -109,9 +110,10 @@ bool js_delete_local_consumer(struct js_account *a, struct meta_consumer *c, enu
     return true;
 }
 
-/* ---- the return ---- */
+/* ---- goals that have returned ---- */
 
-/* [stream's loop] A shard that has stopped has released all its streams. */
+/* [stream's loop] Releases the stream after its last goal, unless the shard has stopped and so has released
+ * all its streams. Frees the goal. */
 static void release_stream(struct net_task *task, struct net_loop *l)
 {
     struct js_goal *g = CONTAINER_OF(task, struct js_goal, post);
@@ -127,7 +129,8 @@ static bool retire_stream(const struct js_goal *g)
 {
     struct hosted_stream *h = g->stream;
     bool has_name = names_get(&g->account->streams, g->name) == h;
-    /* Final goals return in order. Another one may return after them, when the stream is freed. */
+    /* Final goals return in order. A goal of another kind may return after them, when the stream is already
+     * freed. */
     bool exists = g->result != JS_GOAL_INTERRUPTED && (has_name || ends_stream(g));
     if (!exists || h->control->latest != g)
         return false;

@@ -2,7 +2,9 @@
  *
  *   goal_post.c  goals      task_start.c  tasks and their replies      restore.c  restores
  *
- * Owner thread: the API loop, unless a comment names another. */
+ * Owner thread: the API loop, unless a comment names another.
+ *
+ * Tests: tests/scenarios/jetstream/restore.scn, tests/scenarios/jetstream/requests.scn, test_removals */
 #ifndef JETSTREAM_NODE_REQUESTS_H
 #define JETSTREAM_NODE_REQUESTS_H
 
@@ -69,7 +71,7 @@ struct js_restore_report {
     struct js_account *account;
     slice stream;
     int64_t created;
-    const struct found_consumer *consumers; /* at the first two stages */
+    const struct found_consumer *consumers; /* The backup's consumers; set only at the first two stages. */
 };
 /* Is called at each stage of a restore that a cluster has assigned. */
 typedef void js_restore_fn(const struct js_restore_report *, struct js_failure *);

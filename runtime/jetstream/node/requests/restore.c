@@ -14,23 +14,24 @@
 
 #include <limits.h>
 
-#define STALL_NS      (5 * NS_PER_SECOND) /* without a chunk */
+#define STALL_NS      (5 * NS_PER_SECOND) /* A restore fails after this long without a chunk. */
 #define WAITING_MSGS  4096
 #define WAITING_BYTES ((size_t)128 << 20)
-#define GATHERED      ((size_t)16 << 20) /* bytes for one job; what comes meanwhile waits in the box */
-#define CACHE         ((size_t)16 << 20)
+/* The most bytes that are gathered for one job. Further chunks wait in the restore's queue. */
+#define GATHERED ((size_t)16 << 20)
+#define CACHE    ((size_t)16 << 20)
 
-/* Chunks that were taken, and who is to be told when they are stored. */
+/* Received chunks, and the reply subjects on which they are acknowledged once they are stored. */
 struct chunks {
     struct byte_buf data;
-    struct byte_buf replies; /* each after its length, a u32 */
+    struct byte_buf replies; /* The reply subjects, each preceded by its length as a u32. */
 };
 
-/* What the jobs have for themselves. */
+/* The state that the unpacking jobs work on. */
 struct unpacker {
-    char root[DISK_PATH_MAX]; /* directory of this restore, with the two below */
+    char root[DISK_PATH_MAX]; /* The restore's temporary directory, which contains `staging`. */
     char staging[DISK_PATH_MAX];
-    char place[DISK_PATH_MAX]; /* where the stream is found in the end */
+    char place[DISK_PATH_MAX]; /* The directory in which the unpacked stream ends up. */
     struct codec_out meta;
     struct storage *storage;
     struct store_host host;
@@ -40,11 +41,12 @@ struct unpacker {
     char why[256];
     int64_t created;
     bool has_positions; /* the backup says how far the sources were read */
-    bool assigned;      /* by a cluster, which says when it was made */
+    /* A cluster has assigned the stream, so the assignment determines its creation time. */
+    bool assigned;
 };
 
 struct js_restore {
-    struct internal_sub box; /* first: chunks */
+    struct internal_sub box; /* The queue of chunks. Must be the first member. */
     struct js_node *node;
     struct js_account *account;
     struct js_restoring entry; /* in the node's list */
@@ -59,15 +61,15 @@ struct js_restore {
     int64_t start;
     struct net_timer stall;
     struct unpacker unpacker;
-    struct js_task task; /* to open it in the end */
-    bool busy;           /* a job is out, or the stream is being opened */
-    bool uploads;        /* its jobs may wait for a tier */
+    struct js_task task; /* The task that opens the stream after the last chunk. */
+    bool busy;           /* A job is running, or the stream is being opened. */
+    bool uploads;        /* The jobs upload to a tier, and may wait for it. */
     bool complete;       /* all chunks are here */
-    bool finish;         /* the job that is out is the last one */
+    bool finish;         /* The running job is the last one. */
     bool over;           /* no more chunks are taken */
-    bool silent;         /* and nobody is told */
-    bool cancelled;      /* its assignment has gone; the name may be another stream's */
-    bool stopped;        /* the server ends */
+    bool silent;         /* The client gets no reply when the restore ends. */
+    bool cancelled;      /* The restore's assignment was removed, so the name may now be another stream's. */
+    bool stopped;        /* The server is shutting down. */
     struct js_failure failure;
     char id[JS_ID_LEN];
 };
@@ -109,8 +111,8 @@ static void close_unpacker(struct unpacker *s)
     s->host.cache = NULL;
 }
 
-/* An old backup brings its own metadata: its time of creation counts, the configuration is that of the
- * request. */
+/* Rewrites the unpacked stream's meta.inf. An old backup brings its own metadata: its creation time is kept,
+ * unless a cluster has assigned the stream, and its configuration is replaced with that of the request. */
 static enum store_rc settle_meta(struct unpacker *s)
 {
     const struct restore_options *o = &s->options;
@@ -123,7 +125,7 @@ static enum store_rc settle_meta(struct unpacker *s)
     if (meta_read(s->host.disk, s->place, &key, true, &o->store.keys, o->store.name, &file) == META_GOOD &&
         stream_meta_read(buf_view(&file.json), false, &created, &old, &why)) {
         struct codec_out meta = js_out();
-        struct stream_config next = {.max_msgs = 0}; /* read below */
+        struct stream_config next = {.max_msgs = 0}; /* stream_meta_read fills it in below. */
         stream_config_free(&old);
         s->created = s->assigned ? s->created : created;
         if (stream_meta_read(codec_out_slice(&s->meta), false, &(int64_t){0}, &next, &why)) {
@@ -188,7 +190,7 @@ static void clean(void *ctx)
         files_remove_tree(r->unpacker.host.disk, r->unpacker.root);
 }
 
-/* [job] Is there room for so much? */
+/* [job] Returns whether the account and the server have room for a stream of `bytes`. */
 static bool admit(void *ctx, uint64_t msgs, uint64_t bytes)
 {
     struct js_restore *r = ctx;
@@ -200,7 +202,8 @@ static bool admit(void *ctx, uint64_t msgs, uint64_t bytes)
         bytes - (r->unpacker.restore != NULL ? min_u64(bytes, restore_diverted(r->unpacker.restore)) : 0);
     in_all -= memory ? 0 : tier_service_cached(r->node->options.tier);
     (void)msgs;
-    /* A server takes a message while it is below its limit, so its streams can have exceeded that by one. */
+    /* A server accepts a message while it is below its limit, so the backed-up stream can have exceeded that
+     * limit by one message. */
     int64_t message = atomic_load(&r->node->max_payload);
     in_all -= message > 0 && message < of_server / 10 ? message : of_server / 10;
     return account_usage_check(&r->account->usage, tier, r->config.storage, bytes) == JS_OK &&
@@ -209,7 +212,7 @@ static bool admit(void *ctx, uint64_t msgs, uint64_t bytes)
 
 /* ---- the end ---- */
 
-/* Its files are cleaned away; nothing is out any more. */
+/* Frees the restore, after its files were removed and its last job has ended. */
 static void cleaned(void *ctx)
 {
     struct js_restore *r = ctx;
@@ -227,7 +230,7 @@ static void cleaned(void *ctx)
 static void run_job(struct js_restore *r, void (*fn)(void *ctx), void (*done)(void *ctx))
 {
     const struct env_job job = {.work = fn, .done = done, .ctx = r, .waits = r->uploads, .disk = !r->uploads};
-    if (env_job(r->node->api_loop->el, &job) < 0) { /* the pool is full: rather late than never */
+    if (env_job(r->node->api_loop->el, &job) < 0) { /* The pool is full, so the job runs on this thread. */
         fn(r);
         done(r);
     }
@@ -286,7 +289,8 @@ static void end(struct js_restore *r, slice state)
     release(r);
 }
 
-/* The client has done something that ends it, or nothing for too long. */
+/* Fails the restore with the reason `what`, and ends it unless a job is still running. With `silent` the
+ * client gets no reply. */
 static void give_up(struct js_restore *r, const char *what, bool silent)
 {
     js_fail_text(&r->failure, JS_ERR_STREAM_RESTORE, "restore for stream '%.*s > %s' %s",
@@ -308,7 +312,7 @@ static void watch(struct js_restore *r)
     net_arm(l, &r->stall, l->now + STALL_NS, on_stall, r);
 }
 
-/* ---- opening what has come ---- */
+/* ---- opening the unpacked stream ---- */
 
 const char *js_restore_dir(const struct js_restore *r)
 {
@@ -417,8 +421,8 @@ static void note_failure(struct js_restore *r)
 
 static void begin_job(struct js_restore *r);
 
-/* Each chunk is acknowledged, also when it was for nothing: the last message of the upload gets the reason.
- */
+/* Acknowledges the chunks of the finished job, even after a failure. The reply to the upload's last message
+ * reports the error. */
 static void acknowledge(struct js_restore *r)
 {
     struct byte_reader in = byte_reader_of(buf_view(&r->working.replies));
@@ -502,8 +506,8 @@ static bool read_chunk(struct internal_sub *box, const struct internal_msg *l)
 
 /* ---- the beginning ---- */
 
-/* The stream is built in a hidden directory beside its place, because a rename cannot leave the file system.
- */
+/* Sets the paths of the restore, and returns false if one is too long. The stream is built in a hidden
+ * directory beside its final one, because a rename cannot cross file systems. */
 static bool name_places(struct js_restore *r)
 {
     struct unpacker *s = &r->unpacker;
@@ -528,7 +532,8 @@ static bool set_marks(const struct js_restore *r)
             stream_mark_set(marks, MARK_CONSUMERS, slice_str(r->name), r->start, true) == STORE_OK);
 }
 
-/* A stream whose messages would leave the disk anyway takes at most half of the free space. */
+/* Prepares the upload of the restored messages, if the stream has a tier to which they would move anyway.
+ * Such a stream uses at most half of the free local space. Returns false on allocation failure. */
 static bool prepare_tier(struct js_restore *r)
 {
     struct restore_options *o = &r->unpacker.options;

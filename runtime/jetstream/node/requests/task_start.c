@@ -33,7 +33,8 @@ static void deleted(struct js_goal *g)
     js_api_done(g->ctx, &result, js_node_wall(g->account->node));
 }
 
-/* The catalog has dropped the name already, so this allocates nothing: the goal lies in the task's room. */
+/* Starts a delete. It must not fail for lack of memory, because the catalog has dropped the name already, so
+ * the goal uses the task's preallocated `room`. */
 static void start_delete(struct js_account *a, struct js_task *t)
 {
     struct js_goal *g = t->room;

@@ -3,7 +3,8 @@
 
 #include "store/msg_ttl.h"
 
-/* Sequences first..last have become the block's last, with messages or as deleted ones. */
+/* Marks the skipped sequences first..last as deleted, unless the block has no messages. Returns false on
+ * allocation failure. */
 static bool delete_gap(struct block *b, uint64_t first, uint64_t last)
 {
     return b->msgs == 0 || first > last || seqset_insert_range(&b->deleted, first, last);
@@ -33,7 +34,8 @@ static void count_message(struct file_store *fs, struct block *b, uint64_t seq, 
     fs->last_ts_set = true;
 }
 
-/* Everything that can fail, before anything is changed. */
+/* Does all parts of an append that can fail, before the message is counted. Sets *out to the block that takes
+ * it. */
 static enum store_rc prepare(struct file_store *fs, const struct store_append *a, uint64_t seq, uint64_t size,
                              struct block **out)
 {
@@ -74,7 +76,7 @@ static enum store_rc check_append(struct file_store *fs, const struct store_appe
     return size > STORE_RECORD_MAX || a->subject.len > STORE_SUBJECT_MAX ? STORE_TOO_LARGE : STORE_OK;
 }
 
-/* Enters the message that is being appended into the block's windows and draft. */
+/* Adds the message that is being appended to the block's windows and to its draft summary. */
 static void describe_message(struct block *b, const struct store_append *a, uint64_t seq, uint32_t size)
 {
     const struct record r = {
@@ -118,12 +120,12 @@ enum store_rc fs_append(struct store *s, const struct store_append *a, int64_t n
         rc = fs_enforce_appended(fs, a->subject, seq, (uint32_t)size);
     if (rc == STORE_OK && !a->more)
         rc = fs_enforce(fs);
-    if (rc != STORE_OK) { /* the message is stored; what is too many goes another time */
+    if (rc != STORE_OK) { /* The message is stored. The excess is removed later. */
         fs_log(fs, 2, "Limits could not be enforced: %s", store_rc_text(rc));
         fs->over_limits = true;
     }
     fs_relieve(fs);
-    /* A reload after a failed write has rolled the message back. One after damage was found has kept it. */
+    /* A reload after a failed write has rolled the message back. A reload because of damage has kept it. */
     bool kept = fs->failures == failures && fs->failed == STORE_OK && fs->last >= seq;
     return fs->generation == generation || kept ? STORE_OK : fs_rollback_cause(fs);
 }
@@ -152,7 +154,7 @@ enum store_rc fs_skip(struct store *s, uint64_t first, uint64_t count, bool came
     if (rc == STORE_OK && !delete_gap(b, b->last + 1, last))
         rc = STORE_NO_MEMORY;
     if (rc == STORE_OK)
-        rc = fs_append_mark(fs, RECORD_ERASED, last, ts, &b); /* which has its room */
+        rc = fs_append_mark(fs, RECORD_ERASED, last, ts, &b); /* fs_room has reserved the space. */
     if (rc != STORE_OK)
         return rc;
     b->last = last;

@@ -10,11 +10,11 @@
  * because nothing has to be read or verified then. */
 #define CACHED_INLINE_MAX (4u << 20)
 
-/* What is left of a block when only the records worth keeping are. */
+/* The records of a block that a compaction keeps. */
 struct kept {
-    struct byte_buf bytes; /* of the records, as they are */
-    struct seqset seqs;    /* of the messages */
-    uint64_t last;         /* message */
+    struct byte_buf bytes; /* The kept records, unchanged. */
+    struct seqset seqs;    /* The sequences of the kept messages. */
+    uint64_t last;         /* The sequence of the last kept message. */
     int64_t last_ts;
     uint64_t tomb_bytes;
     uint64_t tomb_max;
@@ -27,7 +27,8 @@ static void kept_free(struct kept *k)
     buf_free(&k->bytes);
 }
 
-/* [any thread] Reads only what block_is_live reads of `b`. */
+/* [any thread] Copies the live messages and the needed tombstones of `plain` to `k`. It reads only the fields
+ * of `b` that block_is_live reads. */
 static enum store_rc keep_records(const struct block *b, slice plain, const struct needed_tombstones *needed,
                                   struct kept *k)
 {
@@ -73,7 +74,7 @@ static enum store_rc take_kept(struct block *b, struct kept *k, const struct blo
     b->tomb_bytes = k->tomb_bytes;
     if (!gains_enough(b, k))
         return STORE_OK;
-    /* An index.db that fits may count what limits have removed since. */
+    /* An index.db that still matches the files may count messages that the limits have removed since. */
     enum store_rc rc = fs->index_on_disk ? fs_drop_index_now(fs) : STORE_OK;
     if (rc == STORE_OK && staged != NULL)
         rc = block_swap(b, staged, buf_view(&k->bytes));
@@ -103,7 +104,8 @@ enum store_rc block_compact(struct block *b)
         return STORE_OK;
     struct image *m;
     enum store_rc rc = block_load(b, &m);
-    if (rc != STORE_OK || b->damaged) /* found just now: it is left as it is, for repair */
+    /* The load has just found damage. The block is left as it is for a repair. */
+    if (rc != STORE_OK || b->damaged)
         return rc;
     const slice plain = slice_make(m->buf->bytes, m->len);
     struct needed_tombstones needed;
@@ -133,7 +135,9 @@ enum store_rc block_compact_empty(struct block *b)
 /* ---- by a job ---- */
 
 struct compaction {
-    struct block_job job; /* first; job.learned gets the block's live messages between the runs */
+    /* It must be the first member. Between the two runs, job.learned gets the block's set of live
+     * messages. */
+    struct block_job job;
     bool second_run;
     struct byte_buf plain;
     struct seqset tombstones;
@@ -148,7 +152,8 @@ static struct compaction *compaction_of(struct block_job *j)
 
 static void prepare(struct block_job *j)
 {
-    j->learned.tombs_known = j->block->tombs_known; /* A block never forgets them. */
+    /* Once a block's tombstones are known, they stay known. */
+    j->learned.tombs_known = j->block->tombs_known;
 }
 
 static enum store_rc work(struct block_job *j)
@@ -219,14 +224,14 @@ static enum store_rc apply(struct block_job *j)
     if (rc != STORE_OK || j->block != b) /* a reload after a failure has freed the block */
         return rc;
     bool swaps = block_job_can_swap(j) || (j->is_staged && !j->fs->encrypted && block_is_settled(b));
-    j->block = NULL; /* this change is no reason for another round */
+    j->block = NULL; /* This job's own change must not make it run again. */
     if (b->msgs == 0)
         return is_last(b) || b->damaged ? STORE_OK : apply_to_empty(compaction_of(j), b);
     if (j->rc != STORE_OK)
         rc = block_compact(b);
     else if (swaps || stays ? is_compactable(b) : may_compact(b))
         rc = take_kept(b, &compaction_of(j)->kept, swaps ? j : NULL);
-    if (j->fs->compress) /* the round has passed the block, which may still need compression */
+    if (j->fs->compress) /* The maintenance round has passed the block, which may still need compression. */
         j->fs->maintain_left = j->fs->block_count;
     return rc;
 }

@@ -3,7 +3,8 @@
 
 #include "store/loss.h"
 
-/* The last sequence is told by a sound record, on disk: a tombstone, unless it is a message that lives. */
+/* Ensures that an intact, durable record has the last sequence. It writes a tombstone unless that message is
+ * live and readable. */
 static enum store_rc remember_last(struct file_store *fs)
 {
     struct store_msg m;
@@ -16,7 +17,7 @@ static enum store_rc remember_last(struct file_store *fs)
     return rc == STORE_OK ? fs_settle(fs) : rc;
 }
 
-/* The books still count a message that can not be read: from the blocks alone it is not there. */
+/* The counts still include a message that cannot be read. A recount from the blocks leaves it out. */
 enum store_rc fs_remove_lost(struct file_store *fs, uint64_t seq)
 {
     fs_log(fs, 2, "Sequence %llu is to be removed, but was lost to damage: recounting the messages",
@@ -63,7 +64,8 @@ void store_drop_lost(struct store *s)
     if (s->kind != STORE_FILE || fs->closed || fs->failed != STORE_OK || fs->repair.has_peers ||
         fs_repair_unreadable_below(fs, UINT64_MAX) == 0)
         return;
-    if (storage_has_room(storage_of(fs->host.port), 2 * fs->block_size)) /* for the block's two copies */
+    /* A rewrite needs room for two copies of the block. */
+    if (storage_has_room(storage_of(fs->host.port), 2 * fs->block_size))
         (void)fs_drop_unreadable(fs); /* A failure shows in the next write. */
 }
 

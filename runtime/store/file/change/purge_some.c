@@ -1,18 +1,20 @@
-/* Many messages go, but not all: by subject, or up to a sequence; in pieces.
+/* Purges the messages of a subject filter, or those below a sequence, in steps.
  *
- * A block of which every message goes is dropped as a whole: first its messages leave the books from the
- * front, without tombstones, then the file goes. So a purge that was cut off by a crash may find some of them
- * back. */
+ * A block whose messages are all purged is dropped as a whole: first its messages are taken out of the counts
+ * from the front, without tombstones, and then its file is unlinked. So some of them may come back if a crash
+ * interrupts the purge. */
 #include "store/file/change/change.h"
 #include "store/loss.h"
 
 #include "base/turn_work.h"
 
-#define DROP_COST        256   /* of dropping a block unread, in messages */
-#define DROP_ENTRIES_MAX 10000 /* of a summary by which one piece drops a block, whatever its budget */
+#define DROP_COST 256 /* The cost of dropping a block unread, counted in messages. */
+/* One step drops a block whose summary has at most this many entries, whatever its budget. */
+#define DROP_ENTRIES_MAX 10000
 
-/* Whether all messages of the block match: STORE_EOF when one does not, STORE_MORE when it is not known yet.
- * Of a damaged block it is not known what else there was. */
+/* Returns STORE_OK if all messages of the block match, STORE_EOF if one does not, and STORE_MORE if the
+ * budget has run out first. A scan of a damaged block returns STORE_EOF, because the subjects of its lost
+ * messages are unknown. */
 static enum store_rc all_match(struct block *b, struct store_work *w, const struct matcher *f, size_t *budget)
 {
     struct image *m;
@@ -43,7 +45,7 @@ static enum store_rc all_match(struct block *b, struct store_work *w, const stru
     return b->damaged ? STORE_EOF : STORE_OK;
 }
 
-/* Returns whether the block can go unread, because the index shows that the literal subject has every
+/* Returns whether the block can be dropped unread, because the index shows that the literal subject has every
  * sequence in its range. That is so for the chunks of an object, unless another upload ran beside it. */
 static bool matches_unread(struct block *b, const struct matcher *f)
 {
@@ -58,13 +60,13 @@ bool block_drops_in_one_piece(struct block *b, size_t budget)
     return b->msgs <= budget || (block_open_summary(b) && b->summary->totals.entries <= DROP_ENTRIES_MAX);
 }
 
-/* Returns the part of a budget for reading one of the block's messages. */
+/* Returns the budget that reading one of the block's messages costs. */
 static uint64_t removal_cost(const struct block *b)
 {
     return 1 + b->bytes / b->msgs / TURN_BYTES_A_UNIT;
 }
 
-/* The block goes, or as many of its first messages as the budget allows. */
+/* Drops the block, or removes as many of its first messages as the budget allows. */
 static enum store_rc drop_some(struct file_store *fs, struct block *b, size_t *budget)
 {
     unsigned generation = fs->generation;
@@ -84,14 +86,15 @@ static enum store_rc drop_some(struct file_store *fs, struct block *b, size_t *b
     return rc;
 }
 
-/* Sequences that are to go, from one part of a block. */
+/* A list of the sequences to remove from one part of a block. */
 #define LIST_MAX 256
 struct seq_list {
     uint64_t seq[LIST_MAX];
     size_t count;
 };
 
-/* Every live message of the block from w->at on, lost ones too; w->at moves behind what was looked at. */
+/* Lists the live messages of the block from w->at on, including lost ones. Advances w->at past the examined
+ * sequences. */
 static void list_all(struct block *b, struct store_work *w, uint64_t last, size_t *budget, struct seq_list *l)
 {
     uint64_t first, end;
@@ -106,7 +109,7 @@ static void list_all(struct block *b, struct store_work *w, uint64_t last, size_
     }
 }
 
-/* The matches. */
+/* Lists the block's messages from w->at on that match the filter, and advances w->at. */
 static enum store_rc list_some(struct block *b, struct store_work *w, const struct matcher *f, uint64_t last,
                                size_t *budget, struct seq_list *l)
 {
@@ -143,7 +146,8 @@ static enum store_rc list_some(struct block *b, struct store_work *w, const stru
     return STORE_OK;
 }
 
-/* What of the block is to go goes, one by one. When one is found to be lost the blocks are new ones. */
+/* Removes the block's matching messages one by one. Finding a lost message reloads the store, which replaces
+ * all blocks. */
 static enum store_rc remove_some(struct file_store *fs, struct block *b, struct store_work *w,
                                  const struct matcher *f, size_t *budget)
 {
@@ -159,7 +163,7 @@ static enum store_rc remove_some(struct file_store *fs, struct block *b, struct 
         fs_may_ask(fs, false);
     }
     if (rc == STORE_OK && w->keep > 0 && fs_repair_unreadable_below(fs, b->last + 1) != 0)
-        return fs_drop_unreadable(fs); /* They would count as kept, in place of intact messages. */
+        return fs_drop_unreadable(fs); /* Lost messages would count towards `keep` in place of intact ones. */
     for (size_t i = 0; rc == STORE_OK && i < l.count; i++) {
         b = block_of(fs, l.seq[i]);
         if (b != NULL && block_is_live(b, l.seq[i]))
@@ -168,7 +172,7 @@ static enum store_rc remove_some(struct file_store *fs, struct block *b, struct 
     return rc;
 }
 
-/* Without a filter messages without a subject go, too; ">" matches those that have one. */
+/* Without a filter, messages that have no subject are purged too. ">" matches only those that have one. */
 static struct matcher matcher_for_purge(const struct file_store *fs, struct store_filter f)
 {
     struct matcher m = matcher_of(fs, f);
@@ -177,7 +181,7 @@ static struct matcher matcher_for_purge(const struct file_store *fs, struct stor
     return m;
 }
 
-/* The first block with messages at or above the sequence. */
+/* Returns the first block with messages at or above the sequence, or NULL. */
 static struct block *block_from(const struct file_store *fs, uint64_t seq)
 {
     for (size_t i = block_position(fs, seq); i < fs->block_count; i++) {
@@ -187,7 +191,8 @@ static struct block *block_from(const struct file_store *fs, uint64_t seq)
     return NULL;
 }
 
-/* A piece of the block's part. The last block goes whole only at once: it may get more messages. */
+/* Takes one step of the purge in this block. The last block is dropped whole only within a single step,
+ * because it may get more messages. */
 static enum store_rc purge_block(struct file_store *fs, struct block *b, struct store_work *w,
                                  const struct matcher *f, size_t *budget)
 {
@@ -247,7 +252,8 @@ static enum store_rc purge_on(struct file_store *fs, struct store_work *w, size_
     return rc;
 }
 
-/* Finds where the matches lie, and how many of them are to go. Returns STORE_EOF if none is. */
+/* Finds the range of the matches, and how many of them to remove. Returns STORE_EOF if there is nothing to
+ * remove. */
 static enum store_rc plan(struct file_store *fs, struct store_filter filter, uint64_t below, uint64_t keep,
                           size_t budget, struct store_cursor *c)
 {
@@ -280,7 +286,7 @@ enum store_rc fs_compact(struct store *s, uint64_t first, uint64_t *purged)
     return rc;
 }
 
-/* A lost message that a request purges is no longer missed. `below` 0: all. */
+/* Stops reporting the lost messages that a purge request covers: those below `below`, or all if it is 0. */
 static void purge_losses(struct file_store *fs, uint64_t below)
 {
     if (fs_repair_is_pending(fs))
@@ -327,7 +333,7 @@ static enum store_rc purge_piece(struct store *s, slice filter, uint64_t below, 
     enum store_rc rc =
         c->work->failures == fs->failures ? purge_on(fs, c->work, budget, &c->count) : STORE_OK;
     if (c->work->failures !=
-        fs->failures) /* The rollback may have brought back what earlier pieces removed. */
+        fs->failures) /* The rollback may have brought back what earlier steps removed. */
         rc = fs_rollback_cause(fs);
     bool again = rc == STORE_OK && needs_new_plan(fs, c->work);
     if (rc != STORE_MORE && rc != STORE_AGAIN)

@@ -1,9 +1,10 @@
-/* What a replica's store lacks, and what it can give to a peer that lacks something (store/repair.h). */
+/* Finds the messages that a replica's store lacks, and reads messages for a peer that lacks some
+ * (store/repair.h). */
 #include "store/file/change/change.h"
 
 #include <assert.h>
 
-#define TAIL_BLOCKS_MAX 65536u /* block numbers that are left free for a lost tail */
+#define TAIL_BLOCKS_MAX 65536u /* The most block numbers that are left free for a lost tail. */
 
 static struct file_store *file_of(struct store *s)
 {
@@ -19,7 +20,7 @@ enum store_rc fs_repair_note_lost_tail(struct file_store *fs, uint64_t last)
     uint64_t number = last_block(fs)->index + 1 + room;
     fs->repair.lost_tail = (struct store_range){fs->last + 1, last};
     fs->repair.damaged = true;
-    /* The blocks that hold the lost messages again must come before the one that remembers `last`. */
+    /* The blocks that will hold the restored messages must come before the block that records `last`. */
     if (number < UINT32_MAX / 2 && number > fs->next_number)
         fs->next_number = (uint32_t)number;
     return fs_new_block(fs);
@@ -51,7 +52,7 @@ static void sort_lost(struct lost_list *l)
     l->count = kept;
 }
 
-/* The first range of a sorted list that ends at or after `seq`, which is not 0; NULL when there is none. */
+/* Returns the first range of a sorted list that ends at or after `seq`, or NULL. `seq` must not be 0. */
 static const struct store_lost *lost_from(const struct lost_list *l, uint64_t seq)
 {
     size_t lo = 0, hi = l->count;
@@ -86,7 +87,8 @@ uint64_t fs_repair_unreadable_below(const struct file_store *fs, uint64_t below)
     return 0;
 }
 
-/* A store without peers has listed its lost tail at the start, if its inventory was complete. */
+/* Moves the lost tail to the list of losses. A store without peers has done so at the start, if its inventory
+ * was complete. */
 static void list_lost_tail(struct file_store *fs)
 {
     const struct store_range tail = fs->repair.lost_tail;
@@ -190,9 +192,10 @@ enum store_rc store_repair_mark_lost_tail(struct store *s, uint64_t last)
     return rc;
 }
 
-/* ---- what is wanted ---- */
+/* ---- the wanted ranges ---- */
 
-/* The first gap at or above `from`; its first is above the store's last when there is none. */
+/* Returns the first gap at or above `from`. If there is none, the result begins above the store's last
+ * sequence. */
 static struct store_range next_gap(const struct file_store *fs, uint64_t from, bool whole_blocks)
 {
     struct store_range run;
@@ -270,7 +273,7 @@ bool store_repair_overlaps(struct store *s, const struct store_range *ranges, si
     return false;
 }
 
-/* ---- the end ---- */
+/* ---- finishing a repair ---- */
 
 enum store_rc fs_repair_check_subjects(struct file_store *fs)
 {
@@ -280,8 +283,8 @@ enum store_rc fs_repair_check_subjects(struct file_store *fs)
     return msgs > fs->msg_count ? fs_recount(fs) : STORE_OK;
 }
 
-/* Rewrites the damaged blocks. If one of them still counts a message that nobody had, all is counted again.
- */
+/* Rewrites the damaged blocks. If one of them still counts a message that no peer had, the store is
+ * recounted. */
 static enum store_rc clean_blocks(struct file_store *fs)
 {
     bool all_whole = true;
@@ -301,7 +304,7 @@ enum store_rc store_repair_finish(struct store *s, bool deleted)
     BLOCKING_EXEMPT(SYNC_FOR_REPAIR);
     struct file_store *fs = file_of(s);
     bool any = false;
-    if (deleted) /* What the cleaning finds is new. */
+    if (deleted) /* The known losses were deletions. Any loss that clean_blocks finds below is a new one. */
         fs_forget_losses(fs);
     for (size_t i = 0; i < fs->block_count; i++)
         any |= fs->blocks[i]->damaged;

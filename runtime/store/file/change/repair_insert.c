@@ -1,7 +1,7 @@
-/* Messages from a peer go back into the blocks, in the order of their sequences (store/repair.h).
+/* Inserts messages from a peer into the blocks, in the order of their sequences (store/repair.h).
  *
- * A block is rewritten beside itself and renamed, so a crash leaves it with or without the messages. index.db
- * is removed first. The counts in memory are adjusted; nothing else is read again.
+ * A block is rewritten to a temporary file that is then renamed, so a crash leaves it with or without the
+ * messages. index.db is removed first. The counts in memory are adjusted; nothing else is read again.
  *
  * Each call reads and changes its blocks in one buffer, outside the cache, so that a repair needs the memory
  * of one block. */
@@ -13,10 +13,10 @@
 
 #include <assert.h>
 
-/* A block may grow to FILL_MAX by messages that lay after it. That is more than any block had, so the numbers
- * of lost block files are enough for their messages. */
+/* A block may grow to FILL_MAX by taking messages that followed it. That is more than any block held before,
+ * so the numbers of the lost block files are enough for their messages. */
 #define FILL_MAX  ((uint64_t)STORE_BLOCK_MAX + STORE_BLOCK_MAX / 2)
-#define GROWN_MAX ((uint64_t)STORE_BLOCK_MAX + RECORD_SIZE_MAX) /* what load.c still reads */
+#define GROWN_MAX ((uint64_t)STORE_BLOCK_MAX + RECORD_SIZE_MAX) /* The largest block that load.c reads. */
 #define GAP_MAX                                                                                 \
     65536u /* sequences between two messages that are worth a bit each in a block's deleted set \
             */
@@ -26,8 +26,8 @@ struct batch {
     const struct store_msg *msgs;
     size_t count;
     uint64_t bytes;
-    bool prepends;            /* the next batch will lie before this one */
-    struct byte_buf *content; /* from content_new */
+    bool prepends;            /* The batch comes from store_prepend, so the next batch will lie before it. */
+    struct byte_buf *content; /* The buffer for a block's content, from content_new. */
 };
 
 static uint64_t size_of(const struct store_msg *m)
@@ -65,8 +65,8 @@ static size_t put_message(uint8_t *to, const struct block *b, const struct store
 }
 
 /* Keeps the content's intact records, and adds the first `inserted` messages of the batch. Records that name
- * a sequence of the batch are left out: a tombstone or skip that only remembered it would delete it again.
- * The records first move up by the batch's size, so the result never overtakes them. */
+ * a sequence of the batch are left out: a tombstone or skip that only recorded that sequence would delete the
+ * message again. The records first move up by the batch's size, so the result never overtakes them. */
 static void merge(const struct block *b, const struct batch *batch, size_t inserted)
 {
     struct byte_buf *c = batch->content;
@@ -80,7 +80,8 @@ static void merge(const struct block *b, const struct batch *batch, size_t inser
         while (next < inserted && batch->msgs[next].seq <= r.seq)
             len += put_message(c->ptr + len, b, &batch->msgs[next++]);
         assert(len <= at);
-        bool blanked = r.seq == 0 && r.kind == RECORD_ERASED; /* load.c has put it in place of damage */
+        /* load.c has put this record in place of damage. */
+        bool blanked = r.seq == 0 && r.kind == RECORD_ERASED;
         if (blanked || batch_has(batch, r.seq))
             continue;
         memmove(c->ptr + len, c->ptr + at, r.size);
@@ -134,7 +135,8 @@ enum store_rc fs_repair_clean_block(struct block *b, bool *whole)
     return rc;
 }
 
-/* Returns true if the content has a record, or only a message, with a sequence of the batch. */
+/* Returns true if the content has a record with a sequence of the batch. With `only_messages`, only message
+ * records count. */
 static bool content_overlaps(const struct batch *batch, bool only_messages)
 {
     struct record r;
@@ -145,7 +147,8 @@ static bool content_overlaps(const struct batch *batch, bool only_messages)
     return false;
 }
 
-/* After a lost tail, the next block remembers the last sequence by a tombstone. */
+/* Rewrites the block without the records that name a sequence of the batch. After a lost tail, the next block
+ * records the last sequence by such a tombstone. */
 static enum store_rc drop_tombstones(struct block *b, const struct batch *batch)
 {
     enum store_rc rc = block_load_into(b, batch->content);
@@ -202,7 +205,8 @@ static bool count_in_block(struct block *b, const struct store_msg *m)
     return ok;
 }
 
-/* Reads may have settled the subject's first and last message without this one, even if it was counted. */
+/* Adds a restored message to the subject index. Its subject's first and last are corrected even if the
+ * message was counted, because reads may have determined them without it. */
 static bool note_subject(struct subject_index *x, const struct store_msg *m, bool counted)
 {
     struct subject_entry *e = subject_index_find(x, m->subject);
@@ -219,7 +223,8 @@ static bool note_subject(struct subject_index *x, const struct store_msg *m, boo
     return true;
 }
 
-/* Counts the messages that the block did not count all along. false: out of memory. */
+/* Adds the batch's messages to the counts, except those that the block still counted. Returns false on
+ * allocation failure. */
 static bool count_batch(struct block *b, const struct batch *batch)
 {
     struct file_store *fs = b->fs;
@@ -261,9 +266,9 @@ static void forget_lost(struct file_store *fs, const struct batch *batch)
     }
 }
 
-/* ---- which block ---- */
+/* ---- choosing the block ---- */
 
-/* The position of the block that covers the sequence, or comes after it. */
+/* Returns the position of the block that covers the sequence or follows it, or else of the last block. */
 static size_t position_of(const struct file_store *fs, uint64_t seq)
 {
     size_t at = block_position(fs, seq);
@@ -280,14 +285,16 @@ static enum store_rc start_of(struct block *b, struct byte_buf *content, uint64_
         return STORE_OK;
     enum store_rc rc = block_load_into(b, content);
     for (size_t at = 0; rc == STORE_OK && record_at(content, at, &r); at += r.size) {
-        /* A skip names the end of what it covers, and the messages before that may go into another block. */
+        /* Only messages count. A skip record names the end of the range that it covers, and the messages
+         * before that end may go into another block. */
         if (r.kind == RECORD_MESSAGE && r.seq < *start)
             *start = r.seq;
     }
     return rc;
 }
 
-/* Inserts an empty block with the number after its predecessor's at that position of the list. */
+/* Inserts an empty block with this number at position `at` of the list. Returns NULL on allocation
+ * failure. */
 static struct block *add_block(struct file_store *fs, size_t at, uint32_t number)
 {
     if (!ARRAY_RESERVE(fs->blocks, fs->block_cap, fs->block_count + 1, 8))
@@ -328,7 +335,8 @@ static struct block *block_for_gap(struct file_store *fs, size_t at, const struc
     return fits ? before : *is_new ? add_block(fs, at, number) : fs->blocks[at];
 }
 
-/* Takes from the front of `msgs` what goes into one block with the first, and stores it. */
+/* Stores the first of the `available` messages, and the following ones that go into the same block. Sets
+ * batch->count to their number. */
 static enum store_rc insert_some(struct file_store *fs, struct batch *batch, size_t available)
 {
     size_t at = position_of(fs, batch->msgs[0].seq);
@@ -356,7 +364,7 @@ static enum store_rc insert_some(struct file_store *fs, struct batch *batch, siz
     rc = replace(b, batch->content);
     if (rc == STORE_OK && !count_batch(b, batch))
         rc = STORE_NO_MEMORY;
-    if (rc != STORE_OK) { /* the file may have changed: it says what is true */
+    if (rc != STORE_OK) { /* The file may have changed, so the counts are rebuilt from it. */
         if (rc != STORE_TOO_LARGE || is_new)
             (void)fs_recount(fs); /* a failure shows in the next write */
         return rc;
@@ -389,7 +397,7 @@ static enum store_rc enforce_limits(struct file_store *fs, const struct store_ms
     return rc == STORE_OK ? fs_enforce(fs) : rc;
 }
 
-/* A rebuild must not remove the messages again. */
+/* Takes the messages off the list of inherited removals, so that a rebuild does not remove them again. */
 static enum store_rc disinherit(struct file_store *fs, const struct store_msg *msgs, size_t count)
 {
     struct store_range *ranges = malloc((count + 1) * sizeof *ranges);
@@ -471,7 +479,7 @@ enum store_rc store_prepend(struct store *s, const struct store_msg *msgs, size_
         return STORE_INVALID;
     enum store_rc rc = fs->failed != STORE_OK ? fs->failed : fs_prepare_rewrite(fs);
     for (size_t i = 0; rc == STORE_OK && i < fs->block_count;
-         i++) { /* Messages go before their tombstones. */
+         i++) { /* Ascending order removes the messages before their tombstones. */
         struct block *b = fs->blocks[i];
         if (b->first <= fs->first || b->msgs == 0 || !b->tombs_known || b->tomb_max > 0)
             rc = forget_front(fs, b);

@@ -7,7 +7,8 @@
 
 static bool reserve_cut(struct file_store *fs)
 {
-    size_t needed = fs->cut_count + fs->blocks_allocated + 2; /* with the new block and the placeholder */
+    /* The 2 are the new block and the placeholder. */
+    size_t needed = fs->cut_count + fs->blocks_allocated + 2;
     return ARRAY_RESERVE(fs->cuts, fs->cut_cap, needed, 1);
 }
 

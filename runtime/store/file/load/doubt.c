@@ -30,9 +30,10 @@ void doubt_clear(struct file_store *fs, uint32_t block)
 void doubt_synced(struct file_store *fs, uint32_t block, int rc)
 {
     uint32_t suspect;
-    if (rc < 0) /* the disk may have been full before; the caller reports the fsync's error */
+    if (rc < 0) /* A full disk may have prevented the marker before. The caller reports the fsync's error. */
         (void)doubt_mark(fs, block);
-    else if (!storage_suspect(fs->host.port, fs->dir, &suspect)) /* else this success may prove nothing */
+    /* After an earlier failed fsync, this success may prove nothing. */
+    else if (!storage_suspect(fs->host.port, fs->dir, &suspect))
         doubt_clear(fs, block);
 }
 

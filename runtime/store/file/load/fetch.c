@@ -1,32 +1,34 @@
-/* What is not in memory is read by a job of the loop's pool, and the owner goes on (store.h, STORE_AGAIN).
+/* Reads data that is not in memory in a job of the loop's pool, while the owner continues (store.h,
+ * STORE_AGAIN).
  *
- * A job knows nothing of the store: it has its own copy of all it needs, and what it brings is looked at by
- * the owner. When that is of no use (the block was rewritten, the store is gone) it is dropped, and who
- * waits asks again. What can not be fetched, or is not sound, the next to ask reads himself: he finds out
- * why. */
+ * A job does not touch the store: it has its own copy of all that it needs, and the owner examines its
+ * result. If the result is obsolete (the block was rewritten, or the store is gone), it is dropped, and the
+ * waiting caller retries. If the job fails or finds damage, the next caller reads the block synchronously,
+ * which diagnoses the cause. */
 #include "store/file/load/load.h"
 
 #include "base/env.h"
 
 struct fetch {
     struct fetch *next;
-    struct file_store *fs; /* NULL: the store is gone */
-    struct block *block;   /* NULL: nobody wants it any more */
+    struct file_store *fs; /* NULL if the store has been freed meanwhile. */
+    struct block *block;   /* NULL if the result is no longer wanted. */
     struct disk *disk;
     char *path;
     struct crypt_key key;
     bool encrypted;
     enum store_rc rc;
     struct byte_buf bytes;
-    struct summary_query *query; /* if set, nothing below is used */
-    /* Some windows: */
+    struct summary_query *query; /* If it is set, the fields below are unused. */
+    /* For a read of `count` windows, from window `place` on: */
     size_t place;
-    size_t count; /* 0: the whole block */
+    size_t count; /* 0 if the whole block is read. */
     struct file_part part;
-    /* The whole block: */
-    bool image; /* it is wanted, not only what it tells */
+    /* For a read of the whole block: */
+    bool image; /* The caller wants the block's image, and not only its places and tombstones. */
     struct block_file file;
-    struct block learned; /* places and tombstones alone */
+    /* Receives the block's places and tombstones. Its other fields are unused, except `hash`. */
+    struct block learned;
 };
 
 /* ---- on a thread of the pool ---- */
@@ -50,7 +52,7 @@ static enum store_rc read_block(struct fetch *f)
 static void work(void *ctx)
 {
     struct fetch *f = ctx;
-    if (f->path == NULL) /* of fetch_yield */
+    if (f->path == NULL) /* A job of fetch_yield has nothing to read. */
         return;
     if (f->query != NULL)
         f->rc = summary_query_run(f->query);
@@ -60,7 +62,7 @@ static void work(void *ctx)
         f->rc = read_block(f);
 }
 
-/* ---- on the owner's ---- */
+/* ---- on the owner's thread ---- */
 
 static void fetch_free(struct fetch *f)
 {
@@ -73,7 +75,7 @@ static void fetch_free(struct fetch *f)
     free(f);
 }
 
-/* Up to where the block's file has what is not in memory. */
+/* Returns the offset up to which the block must be read from its file, or UINT64_MAX for the whole file. */
 static uint64_t file_end(const struct block *b)
 {
     return b->image != NULL ? b->image->base : is_last(b) ? b->raw : UINT64_MAX;
@@ -82,7 +84,7 @@ static uint64_t file_end(const struct block *b)
 static enum store_rc take_block(struct fetch *f, struct block *b)
 {
     const struct image *tail = b->image;
-    if (f->file.limit != file_end(b)) /* it has grown: again */
+    if (f->file.limit != file_end(b)) /* The block has grown meanwhile, so the caller fetches it again. */
         return STORE_OK;
     b->compressed = f->file.compressed;
     if (!is_last(b))
@@ -102,7 +104,8 @@ static enum store_rc take_block(struct fetch *f, struct block *b)
         }
     }
     bool wanted = f->image || (b->compressed && b->places.piece == NULL);
-    /* Only block_load joins the file with a tail in memory. Another fetch would end here again. */
+    /* Only block_load can join the file with a tail in memory, so the next caller reads synchronously.
+     * Another fetch would only end here again. */
     b->read_self |= f->image && tail != NULL && tail->base > 0;
     return wanted && tail == NULL && !is_last(b) ? block_take_plain(b, &f->bytes) : STORE_OK;
 }
@@ -132,7 +135,7 @@ static void done(void *ctx)
     fetch_free(f);
 }
 
-/* ---- asking ---- */
+/* ---- starting a fetch ---- */
 
 void fs_may_ask(struct file_store *fs, bool may)
 {
@@ -144,7 +147,8 @@ bool fetch_possible(const struct block *b)
     return b->fs->may_ask && !b->read_self && !b->damaged && b->fs->cut_count == 0;
 }
 
-/* What the pool has failed at is read by the next to ask, once. */
+/* Returns whether a job may read the block. After a job has failed, this returns false once, so that the next
+ * caller reads synchronously. */
 static bool can_fetch(struct block *b)
 {
     bool can = fetch_possible(b);
@@ -166,14 +170,15 @@ static struct fetch *fetch_new(struct block *b)
     f->fs = b->fs;
     f->block = b;
     f->disk = fs->host.disk;
-    f->rc = STORE_IO; /* until it has run */
+    f->rc = STORE_IO; /* This result stays if the job never runs. */
     f->encrypted = fs->encrypted && !b->plain_file;
     if (f->encrypted)
         f->key = b->key;
     return f;
 }
 
-/* When the pool has too much to do, what is under way already will say when to ask again. */
+/* Submits the fetch, and returns true if the caller should wait for hooks.ready. If the pool refuses the job,
+ * another fetch in flight still calls that hook. */
 static bool fetch_send(struct file_store *fs, struct fetch *f)
 {
     struct env_job job = {.work = work, .done = done, .ctx = f, .disk = true};
@@ -199,7 +204,8 @@ bool fetch_windows(struct block *b, size_t place)
         return false;
     struct span s;
     f->place = place;
-    f->count = windows_wanted(b, place, b->fs->host.cache->budget / 8, &s); /* more would evict itself */
+    /* A larger read would evict its own windows from the cache. */
+    f->count = windows_wanted(b, place, b->fs->host.cache->budget / 8, &s);
     f->part = block_file_part(b, s.at, s.end);
     return fetch_send(b->fs, f);
 }
@@ -238,7 +244,7 @@ bool fetch_query(struct block *b, struct summary_query *query)
         return false;
     }
     f->query = query;
-    f->rc = STORE_CLOSED; /* A job that never runs says nothing against the summary. */
+    f->rc = STORE_CLOSED; /* A job that never runs must not make the summary count as damaged. */
     return fetch_send(b->fs, f);
 }
 

@@ -1,9 +1,10 @@
-/* Parts of a block's file: where the bytes of a window lie, and how they are read. */
+/* Locates and reads the part of a block's file that holds a window. */
 #include "store/file/load/load.h"
 
 #include "base/turn_work.h"
 
-/* Of a compressed block it is whole pieces, and behind the last of them 8 bytes as they are. */
+/* For a compressed block the part consists of whole pieces. The 8 bytes after the last piece are not
+ * compressed. */
 struct file_part block_file_part(const struct block *b, uint64_t at, uint64_t end)
 {
     const struct places *p = &b->places;

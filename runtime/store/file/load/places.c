@@ -1,4 +1,4 @@
-/* Where reading a block can begin, and what else one look at all its records tells. */
+/* Finds the places at which a block's windows begin, their subject signatures, and the block's tombstones. */
 #include "store/file/load/load.h"
 
 #include "base/array.h"
@@ -73,7 +73,8 @@ static inline void note(struct block *b, uint64_t seq, uint64_t at, const struct
     bool due =
         p->count == 0 || p->records >= WINDOW_RECORDS || at - p->place[p->count - 1].at >= WINDOW_BYTES;
     if (due && !places_add(p, seq, at)) {
-        places_forget(b); /* it is read whole, or they are learned when it is read the next time */
+        /* The block is then read whole, and its places may be learned again at that read. */
+        places_forget(b);
         return;
     }
     if (subject != NULL)

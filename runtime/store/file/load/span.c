@@ -53,7 +53,7 @@ static enum store_rc check_folder(struct disk *disk, const char *dir, const char
     return rc;
 }
 
-/* The second folder replaces the first if the Go server has left a purge unfinished (fs_finish_purge). */
+/* __new_msgs__ replaces msgs if the Go server has left a purge unfinished (fs_finish_purge). */
 enum store_rc span_check(struct disk *disk, const char *dir, slice stream)
 {
     enum store_rc rc = check_folder(disk, dir, "msgs", stream);

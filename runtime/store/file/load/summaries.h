@@ -43,17 +43,20 @@ enum store_rc summary_file_begin(struct block *, struct summary_file *);
 struct summary_source summary_file_source(struct summary_file *);
 /* [any] Identifies the block's file as it is now. */
 enum store_rc summary_file_origin(const struct summary_file *, struct summary_origin *);
-/* [any] Reads the head. Returns STORE_CORRUPT if it is of another file. The caller frees *out. */
+/* [any] Reads the summary's head. Returns STORE_CORRUPT if it describes another version of the block's file.
+ * The caller frees *out. */
 enum store_rc summary_file_head(struct summary_file *, struct summary **out);
 /* [any] Closes the descriptor, which the next read opens again. */
 void summary_file_close(struct summary_file *);
 void summary_file_end(struct summary_file *);
 
-/* Makes the head that of a listed block, or frees it. Returns STORE_CORRUPT if it lacks a live message. */
+/* Attaches a summary's head to a block of the store's list, or else frees it. Returns STORE_CORRUPT if the
+ * summary lacks a live message of the block. */
 enum store_rc block_adopt_summary(struct block *, struct summary *);
 /* Sets block.summary, and may wait for the disk. Returns false if there is none that can be used. */
 bool block_open_summary(struct block *);
-/* Takes the result of a read, and removes a summary that is bad. Returns true for STORE_OK. */
+/* Handles the result of a read of the summary, and removes the summary if it is bad. Returns true for
+ * STORE_OK. */
 bool block_summary_worked(struct block *, enum store_rc);
 /* These two need block.summary, may wait for the disk, and end with block_summary_worked. */
 bool block_summary_list(struct block *, enum summary_list, summary_pair_fn, void *ctx);
@@ -61,7 +64,8 @@ bool block_summary_pages(struct block *, struct summary_pages, struct summary_cu
 
 /* Frees the head and the selections. */
 void block_close_summary(struct block *);
-/* Also unlinks the file, without syncing the directory. The summary is out of use even after an error. */
+/* Works like block_close_summary, and also unlinks the file, without syncing the directory. The summary is
+ * out of use even after an error. */
 enum store_rc block_remove_summary(struct block *);
 /* Queues the file's removal, with that of the block. */
 void block_unlink_summary_later(const struct block *);
@@ -74,15 +78,16 @@ enum store_rc fs_survey_summaries(struct file_store *, const struct files_list *
 /* The subjects of a block that is being written, from which its summary is made without a read. */
 struct draft {
     struct summary_builder *builder;
-    struct byte_buf signatures; /* of each subject, by its number */
+    struct byte_buf signatures; /* The signature of each subject, indexed by the subject's number. */
     size_t charged;
     uint64_t charge_at;
-    bool exceeds_index; /* it may have a subject that the index no longer finds in this block */
+    bool exceeds_index; /* The draft may have a subject that the index no longer finds in this block. */
 };
 
 void draft_drop(struct block *);
 
-/* Has maintenance look at all blocks without delay if this one should have a summary. Returns true then. */
+/* If this block should have a summary and has none open, makes maintenance check all blocks without delay,
+ * and returns true. */
 bool block_request_summary(const struct block *);
 /* Returns true if maintenance has yet to validate the block's summary. */
 static inline bool block_summary_is_unread(const struct block *b)

@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-enum { ENTRY_BYTES = 32 }; /* Decoding so many bytes costs about as much as a look at a record. */
+enum { ENTRY_BYTES = 32 }; /* Decoding so many bytes costs about as much as examining one record. */
 
 bool block_has_summary(const struct block *b)
 {
@@ -57,7 +57,8 @@ struct summary_source summary_file_source(struct summary_file *f)
     return (struct summary_source){read_range, f};
 }
 
-/* The first bytes cover the header of a compressed file, which no read of a window would find damaged. */
+/* The hashed first bytes include the header of a compressed file, whose damage no read of a window would
+ * detect. */
 enum store_rc summary_file_origin(const struct summary_file *f, struct summary_origin *out)
 {
     char path[DISK_PATH_MAX];

@@ -8,18 +8,19 @@
 #include "base/prefetch.h"
 
 enum {
-    INPUTS_MAX = 1024, /* blocks that are merged at a time */
+    INPUTS_MAX = 1024, /* The most blocks that are merged at a time. */
     READ_PAGES = 8,
     KEY_WORDS = 3,
-    PREFETCH_AHEAD = 64, /* bytes; the processor does not follow so many inputs by itself */
+    /* The prefetch distance in bytes. The processor's own prefetcher does not follow so many inputs. */
+    PREFETCH_AHEAD = 64,
 };
 
 struct input {
     struct summary_cursor cursor;
     struct block *block;
-    size_t page; /* the next to read */
+    size_t page; /* The next page of the summary to read. */
     uint64_t records;
-    uint8_t *removed; /* a bit for each of the block's sequences; NULL: none of them is removed */
+    uint8_t *removed; /* One bit for each of the block's sequences, set if it is removed. NULL if none is. */
 };
 
 /* An input in the heap, with the first bytes of its subject as numbers, which decide most comparisons. */

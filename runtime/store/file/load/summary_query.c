@@ -1,36 +1,36 @@
 /* Reads from a block's summary (summaries.h).
  *
- * A *query* runs on the owner's thread if it needs little and the system has that in memory, and otherwise in
+ * A *query* runs on the owner's thread if it needs few bytes and the page cache has them, and otherwise in
  * a job (fetch.c). Its key is a byte for its kind, and then the subjects of its filter, each after its
  * length.
  *
  * A *selection* has a bit for each message record of a block that matches a filter. Removals do not change
  * it. It is an image in the cache: the query's key, and from `base` on the bits, of which the first is for
- * `since`.
- */
+ * `since`. */
 #include "store/file/load/load.h"
 
 #include "base/turn_work.h"
 #include "store/subject_filter.h"
 
 enum {
-    FILTERS_MAX = 64,      /* For more, the key and the tests cost more than reading the records. */
-    INLINE_MAX = 16 << 10, /* bytes of pages */
-    ENDS_PAGES = 12,       /* in one step */
+    FILTERS_MAX = 64,      /* With more filters, the key and the tests cost more than reading the records. */
+    INLINE_MAX = 16 << 10, /* The most bytes of pages that a query reads without a job. */
+    ENDS_PAGES = 12,       /* The pages that one step of QUERY_ENDS reads. */
 };
 
 enum query_kind { QUERY_PLACES, QUERY_ENDS, QUERY_SUBJECT, QUERY_FILTERS };
 
 struct summary_query {
     struct byte_buf key;
-    const struct summary *summary; /* the block's while the owner runs the query, or else `head` */
+    /* The block's summary while the owner runs the query. In a job it is `head`. */
+    const struct summary *summary;
     struct summary *head;
     struct places places;
     struct byte_buf pieces;
     struct summary_pages pages;
     struct summary_cursor cursor;
-    uint8_t *bits;            /* from the summary's first sequence on */
-    struct summary_file file; /* last, because it is not cleared */
+    uint8_t *bits;            /* One bit for each sequence, from the summary's first on. */
+    struct summary_file file; /* It must be the last member, because query_new does not clear it. */
 };
 
 slice summary_query_key(const struct summary_query *q)
@@ -172,7 +172,8 @@ static void adopt_places(struct summary_query *q, struct block *b)
     q->pieces = (struct byte_buf){0};
 }
 
-/* Makes the ends of the entry's subject exact, where this entry alone proves them. */
+/* Makes the first and last sequence of the entry's subject exact in the subject index, as far as this entry
+ * alone proves them. */
 static void adopt_ends_of(const struct block *b, struct summary_cursor *c)
 {
     turn_spend(2);
@@ -255,7 +256,7 @@ enum store_rc summary_query_apply(struct summary_query *q, struct block *b, enum
     return block_summary_worked(b, rc) ? STORE_OK : STORE_NOT_FOUND;
 }
 
-/* ---- asking ---- */
+/* ---- starting a query ---- */
 
 static struct summary_query *query_new(struct block *b, slice key)
 {
@@ -311,8 +312,7 @@ enum store_rc summary_learn_ends(struct block *b)
 
 /* ---- selections ---- */
 
-/* The bits of a selection, and those of them from `first` to before `end` that lie in a range of sequences.
- */
+/* The bits of a selection. Those from `first` to before `end` lie in the wanted range of sequences. */
 struct bits {
     const uint8_t *bytes;
     uint64_t since;
@@ -368,8 +368,8 @@ static uint64_t last_match(const struct block *b, const struct bits *bits)
     return b->first - 1;
 }
 
-/* A caller that has the window reads on without waiting. In a small cache, the window and the selection could
- * otherwise evict each other for ever. */
+/* If the window is in memory, the caller reads its records and does not wait for the selection. In a small
+ * cache, the window and the selection could otherwise evict each other for ever. */
 enum store_rc summary_seek(struct block *b, const struct matcher *f, bool up, uint64_t *at)
 {
     struct bits bits;

@@ -5,11 +5,11 @@
 #include <errno.h>
 
 #define PAGE ((size_t)4096)
-/* A disk can take seconds to give up on a sector. After so many pages the peers supply the rest of the block.
- */
+/* A disk can take seconds to give up on a sector. After so many bad pages the peers supply the rest of the
+ * block. */
 #define BAD_PAGES_MAX 16u
 
-/* Fills `to` with `size` bytes, and adds those that are zeros instead of the file's to *bad. */
+/* Fills `to` with `size` bytes. Unreadable bytes become zeros, and their number is added to *bad. */
 static int read_pages(struct disk_file *f, uint8_t *to, size_t size, size_t *bad)
 {
     for (size_t at = 0; at < size; at += PAGE) {

@@ -16,9 +16,10 @@ static inline bool unreadable_is_damage(const struct file_store *fs, enum store_
     return rc == STORE_IO && fs->repair.has_peers;
 }
 
-/* As files_read, page by page. It still fails if the file cannot be opened, or on another error than EIO. */
+/* Works like files_read, page by page, and reads a bad page as zeros. It still fails if the file cannot be
+ * opened, or on another error than EIO. */
 enum store_rc unreadable_read(struct file_store *, const char *path, uint64_t max, struct byte_buf *out);
-/* As files_renew, for the file of a block. */
+/* Works like files_renew for the file of a block, and copies bad pages as zeros. */
 enum store_rc unreadable_renew(struct file_store *, const char *path, uint64_t size);
 
 #endif

@@ -1,9 +1,10 @@
-/* Windows: small parts of a block that are read by themselves.
+/* Windows: small parts of a block that are read separately.
  *
- * A reader far from others needs some messages, not the 8 MiB around them. So each block keeps the places of
- * some of its records, and what lies between two of them is read, checked and kept like a block, only
- * smaller. Windows are for what is sound: wherever one is not, the whole block is read, which finds out what
- * is wrong, corrects it and reports it (load.c), and a block that is damaged is always read whole. */
+ * An isolated reader needs a few messages, not the 8 MiB around them. So each block keeps the offsets
+ * (places) of some of its records, and the bytes between two places are read, verified and cached like a
+ * small block. Windows serve only intact data. If a window is damaged, the whole block is read, which
+ * diagnoses, corrects and reports the damage (load.c). A block that is known to be damaged is always read
+ * whole. */
 #include "store/file/load/load.h"
 
 #include "base/turn_work.h"
@@ -20,7 +21,7 @@ struct span block_span(const struct block *b, size_t i)
                      .end = final ? (p->piece != NULL ? p->end : b->raw) : p->place[i + 1].at,
                      .since = i == 0 ? 0 : place_seq(p, i),
                      .until = final ? b->last : place_seq(p, i + 1) - 1};
-    if (tail != NULL && tail->base < s.end) { /* from there on the last block is in memory */
+    if (tail != NULL && tail->base < s.end) { /* From tail->base on, the block is in its own image. */
         s.end = tail->base;
         if (tail->count > 0 && image_seq(tail, 0) <= s.until)
             s.until = image_seq(tail, 0) - 1;
@@ -28,7 +29,8 @@ struct span block_span(const struct block *b, size_t i)
     return s;
 }
 
-/* Note where its records are: STORE_CORRUPT when one is not sound, or a live message is missing. */
+/* Verifies the window's records and notes their offsets. Returns STORE_CORRUPT if a record is damaged or a
+ * live message is missing. */
 static enum store_rc index_window(struct block *b, struct image *m, const struct span *s)
 {
     turn_spend(m->len / TURN_BYTES_A_UNIT);
@@ -48,7 +50,7 @@ static enum store_rc index_window(struct block *b, struct image *m, const struct
     return live == block_live_count(b, s->since, s->until) ? STORE_OK : STORE_CORRUPT;
 }
 
-/* It takes its place when its bytes are sound. */
+/* Caches the bytes as window `i` of the block, if they are intact. */
 static enum store_rc window_adopt(struct block *b, size_t i, const struct span *s, const uint8_t *bytes,
                                   bool lasting)
 {
@@ -87,7 +89,8 @@ enum store_rc windows_adopt(struct block *b, size_t i, uint64_t from, slice byte
         end++;
     if (end == i)
         return STORE_EOF;
-    while (rc == STORE_OK && end-- > i) { /* so that the one asked for is the newest */
+    /* Going backwards makes the requested window the most recently used. */
+    while (rc == STORE_OK && end-- > i) {
         struct span s = block_span(b, end);
         if (s.at < s.end && (end == i || b->places.place[end].window == NULL))
             rc = window_adopt(b, end, &s, bytes.ptr + (s.at - from), lasting);
@@ -95,7 +98,7 @@ enum store_rc windows_adopt(struct block *b, size_t i, uint64_t from, slice byte
     return rc;
 }
 
-#define AHEAD 16 /* windows that are read at once for who reads on */
+#define AHEAD 16 /* The most windows that are read at once for a sequential reader. */
 
 size_t windows_wanted(const struct block *b, size_t i, uint64_t most, struct span *all)
 {
@@ -113,9 +116,11 @@ size_t windows_wanted(const struct block *b, size_t i, uint64_t most, struct spa
     return n;
 }
 
-#define CACHED_MOST (64u << 10) /* what the owner unpacks himself although the pool could */
+/* The most bytes that the owner reads and decompresses itself when a job could do it. */
+#define CACHED_MOST (64u << 10)
 
-/* `cached`: only when that costs little; else STORE_AGAIN. */
+/* Reads window `i` synchronously. With `cached` it returns STORE_AGAIN unless the part is small and in the
+ * page cache. */
 static enum store_rc read_window(struct block *b, size_t i, bool cached, struct image **out)
 {
     struct span s = block_span(b, i), more;
@@ -142,20 +147,20 @@ static enum store_rc read_window(struct block *b, size_t i, bool cached, struct 
 
 /* ---- parts ---- */
 
-/* The block's own image, when it has what is asked for. */
+/* Returns true if the block's own image covers the sequence. */
 static bool own_image_covers(const struct block *b, uint64_t seq)
 {
     const struct image *m = b->image;
     return m != NULL && (m->base == 0 || (m->count > 0 && m->first_seq <= seq));
 }
 
-/* The window that answers for the sequence, if it is in memory. */
+/* Returns window `i` if it is in memory and covers the sequence, or else NULL. */
 static struct image *window_of(struct block *b, size_t i, uint64_t seq)
 {
     struct image *m = b->places.place[i].window;
     if (m == NULL || seq <= m->until)
         return m;
-    image_free(b->fs->host.cache, m); /* the block has grown since */
+    image_free(b->fs->host.cache, m); /* The block has grown since the window was read. */
     return NULL;
 }
 
@@ -178,7 +183,7 @@ enum store_rc block_part(struct block *b, uint64_t seq, struct image **out)
         rc = fetch_block(b, false) ? STORE_AGAIN : block_learn(b);
     if (files_trouble(rc) || rc == STORE_AGAIN)
         return rc;
-    if (!b->places.known) /* it holds damage: the pool would only fail at it again, for ever */
+    if (!b->places.known) /* The block is damaged, so every job would fail on it again. */
         return block_load(b, out);
     if (b->damaged || (b->compressed && b->places.piece == NULL) || b->fs->cut_count > 0 ||
         b->places.count == 0)

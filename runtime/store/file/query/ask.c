@@ -1,5 +1,4 @@
-/* Serves the reads that may return STORE_AGAIN, because the pool reads for them or a repair holds them back.
- */
+/* Serves the reads that may return STORE_AGAIN, because a job reads the data or a repair holds them back. */
 #include "store/file/query/query.h"
 
 enum store_rc fs_ask_load(struct store *s, uint64_t seq, struct store_msg *m)

@@ -1,8 +1,8 @@
-/* How many messages match, from a sequence on.
+/* Counts the messages that match a filter, from a sequence on.
  *
- * The subject index knows it when no subject has messages on both sides of that sequence; else the shorter
- * side is walked. A long walk goes in pieces, while messages come and go: what it has counted is corrected
- * for each of them (work.h). */
+ * The subject index has the count if no subject has messages on both sides of that sequence. Otherwise the
+ * shorter side is walked. A long walk runs in steps, and its count is corrected for each message that is
+ * stored or removed meanwhile (work.h). */
 #include "store/file/query/query.h"
 
 #include "base/turn_work.h"
@@ -69,8 +69,8 @@ static void match_totals(struct file_store *fs, const struct matcher *f, uint64_
     }
 }
 
-/* Chooses the cheapest way to count the matches at or above `from`. Returns STORE_OK with either the count,
- * or a work that walks the matches which are wanted or those to leave out. */
+/* Chooses the cheapest way to count the matches at or above `from`. Returns STORE_OK either with the count in
+ * c->count, or with c->work set up to walk the matches above or below `from`. */
 static enum store_rc plan(struct file_store *fs, const struct matcher *f, uint64_t from, size_t budget,
                           struct store_cursor *c)
 {
@@ -114,7 +114,8 @@ static enum store_rc walk_on(struct file_store *fs, struct store_work *w, size_t
     return rc;
 }
 
-/* Learns the ends of subjects in at most one block in each step. */
+/* Counts the matching subjects whose last message is at or above `from`. Each step learns the ends of the
+ * subjects in at most one block. */
 static enum store_rc count_lasts(struct file_store *fs, const struct matcher *f, struct store_filter filter,
                                  uint64_t from, size_t budget, uint64_t *count)
 {
@@ -152,7 +153,8 @@ static enum store_rc pending(struct store *s, struct store_filter filter, uint64
         uint64_t msgs = 0, subjects = 0;
         if (last_per_subject)
             match_totals(fs, &f, &msgs, &subjects);
-        if (last_per_subject && msgs != subjects) /* where each has one message, that is its last */
+        /* If each subject has only one message, the plain count is the result. */
+        if (last_per_subject && msgs != subjects)
             return count_lasts(fs, &f, filter, from, budget, &c->count);
         enum store_rc rc = plan(fs, &f, from, last_per_subject ? STORE_AT_ONCE : budget, c);
         if (rc != STORE_OK || c->work == NULL)
@@ -175,7 +177,8 @@ enum store_rc fs_pending(struct store *s, struct store_filter filter, uint64_t f
 
 enum store_rc fs_filtered_state(struct store *s, slice filter, uint64_t from, struct store_subject_state *st)
 {
-    TURN_EXEMPT(); /* Only a tier and the MQTT queues call this on a large index, for one moment. */
+    /* Only a tier and the MQTT queues call this on a large index, and they need the state at one instant. */
+    TURN_EXEMPT();
     struct file_store *fs = fs_of(s);
     *st = (struct store_subject_state){0};
     if (fs_read_error(fs) != STORE_OK)

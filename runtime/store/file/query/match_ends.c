@@ -20,7 +20,7 @@ enum store_rc store_match_ends(struct store *s, slice filter, uint64_t *first, u
     TURN_EXEMPT(); /* The result decides a publish or a start position, so no write may intervene. */
     struct store_subject_state st = {0};
     enum store_rc rc = STORE_OK;
-    if (store_local(s) != s) { /* A tier has both in its manifest. */
+    if (store_local(s) != s) { /* A tiered store has both ends in its manifest. */
         rc = store_filtered_state(s, filter, 0, &st);
         st = st.msgs > 0 ? st : (struct store_subject_state){0};
     } else {

@@ -6,7 +6,7 @@
  *   query.c            subjects and their ends
  *   count.c            how many messages match
  *   read.c             returns messages
- *   ask.c              the same reads, for an owner that cannot wait
+ *   ask.c              those reads without blocking: they may return STORE_AGAIN
  *
  * docs/internals/file-store.md has the terms, the order of the parts and the invariants.
  * Tests: test_store_query, and the model in tests/simulations/store/.
@@ -23,26 +23,27 @@ struct matcher matcher_of(const struct file_store *, struct store_filter);
 /* Moves *at up to the first sequence of the block that may match. Returns the last sequence of the run that
  * begins there; *at is above the block's last if there is none. Reads no file. */
 uint64_t sieve_up(struct sieve *, const struct block *, uint64_t *at);
-/* The same downwards: returns the run's first sequence; *at is below the block's first if there is none. */
+/* Works like sieve_up, downwards. Returns the run's first sequence. *at is below the block's first if there
+ * is no run. */
 uint64_t sieve_down(struct sieve *, const struct block *, uint64_t *at);
 /* Returns true with the i-th message of the image if that is live and matches. */
 bool take_match(const struct block *, const struct image *, size_t i, const struct matcher *,
                 struct store_msg *);
-/* Add the matches in *from..last to *count. STORE_MORE when so many messages as *budget were looked at: go on
- * at *from. */
+/* Adds the number of matches in *from..last to *count. Returns STORE_MORE after examining *budget messages,
+ * and the next call continues at *from. */
 enum store_rc walk_count(struct file_store *, const struct matcher *, uint64_t *from, uint64_t last,
                          size_t *budget, uint64_t *count);
-/* Live messages in first..last, from memory. */
+/* Returns the number of live messages in first..last. It reads no file. */
 uint64_t live_between(const struct file_store *, uint64_t first, uint64_t last);
-/* Where matches can lie at all, by the subject index: false when there are none. */
+/* Finds the range in which the subject index allows matches. Returns false if there are none. */
 bool match_bounds(struct file_store *, const struct matcher *, uint64_t *first, uint64_t *last);
 
 /* ---- search.c ---- */
 
 /* Advances the pass that lists each subject's messages after a start, if this subject lacks its list. */
 void fs_learn_histories(struct file_store *, slice subject);
-/* The first match in from..last, the last match in first..from: STORE_EOF when there is none. After
- * STORE_AGAIN the same search resumes where it stopped. */
+/* walk_up finds the first match in from..last, and walk_down the last match in first..from. They return
+ * STORE_EOF if there is none. After STORE_AGAIN the same search resumes where it stopped. */
 enum store_rc walk_up(struct file_store *, const struct matcher *, uint64_t from, uint64_t last,
                       struct store_msg *);
 enum store_rc walk_down(struct file_store *, const struct matcher *, uint64_t from, uint64_t first,
@@ -58,12 +59,14 @@ enum store_rc fs_last_msgs(struct store *, struct store_filter, uint64_t min_seq
                            size_t allowed, store_msg_fn, void *ctx, uint64_t *total);
 struct subject_index *fs_index(struct store *);
 enum store_rc fs_learn_ends_at(struct store *, uint64_t seq);
-/* Make the bounds of an entry exact. */
+/* These replace the bound of the entry's first or last message by the exact sequence. */
 enum store_rc fs_exact_first(struct file_store *, slice subject, struct subject_entry *);
 enum store_rc fs_exact_last(struct file_store *, slice subject, struct subject_entry *);
-/* Takes a step to make exact the ends of subjects for which index.db has named only this block. */
+/* Takes a step to find the exact first and last sequences of the subjects for which index.db has named only
+ * this block. */
 enum store_rc fs_learn_ends(struct file_store *, struct block *);
-/* Those of the filter's last messages that are known as bounds, at or above `from`: when they are many. */
+/* Finds the exact last sequences of the filter's subjects for which only a bound at or above `from` is known.
+ * It does so only if there are many of them. */
 enum store_rc fs_settle_lasts(struct file_store *, struct store_filter, uint64_t from);
 
 /* ---- count.c ---- */

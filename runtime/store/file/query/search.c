@@ -9,23 +9,23 @@
 
 #include "base/turn_work.h"
 
-#define PIECE_WORK    49152 /* a unit is one message examined, */
-#define BYTES_A_UNIT  512   /* so many bytes of messages, */
-#define PLACES_A_UNIT 16    /* or so many places skipped */
-#define OPEN_WORK     64    /* reading a window or a block costs so much more */
+#define PIECE_WORK    49152 /* The work after which a search yields. Examining one message is one unit. */
+#define BYTES_A_UNIT  512   /* So many bytes of messages add one unit. */
+#define PLACES_A_UNIT 16    /* Skipping so many places is one unit. */
+#define OPEN_WORK     64    /* The extra units for reading a window or a block. */
 
 struct search {
     struct file_store *fs;
     struct sieve sieve;
     bool up;
     uint64_t at;  /* the next sequence to examine */
-    uint64_t end; /* the last one, in the direction of the search */
+    uint64_t end; /* The last sequence to examine, in the direction of the search. */
     uint64_t work;
     uint64_t index_cost; /* 0: not computed yet */
     bool index_used;
     bool is_vague;             /* the index knows only a bound of the message that is wanted */
-    struct store_work *gap;    /* the next one ahead */
-    struct store_work *passed; /* the last one that was skipped */
+    struct store_work *gap;    /* The next known gap in the direction of the search, or NULL. */
+    struct store_work *passed; /* The last gap that the search has skipped, or NULL. */
 };
 
 static bool is_over(const struct search *s)
@@ -37,7 +37,7 @@ static bool is_over(const struct search *s)
 
 struct nearest {
     const struct search *search;
-    uint64_t seq; /* no match lies before it, in the direction of the search */
+    uint64_t seq; /* No match comes before this sequence, in the direction of the search. */
 };
 
 static bool note_above(void *ctx, slice subject, struct subject_entry *e)
@@ -62,7 +62,8 @@ static bool note_below(void *ctx, slice subject, struct subject_entry *e)
     return n->seq != at;
 }
 
-/* A block whose places are not known has to be read whole, and then by windows. */
+/* Returns true if consulting the subject index now costs less than reading on. A block whose places are not
+ * known has to be read whole, and then by windows. */
 static bool index_is_cheaper(struct search *s, const struct block *b)
 {
     const struct matcher *m = s->sieve.matcher;
@@ -81,7 +82,8 @@ static void use_index(struct search *s)
     const struct matcher *m = s->sieve.matcher;
     subject_index_fn note = s->up ? note_above : note_below;
     struct nearest n = {s, s->up ? s->end + 1 : s->end - 1};
-    if (m->kind == MATCH_LITERAL) { /* not as a filter: a stored subject may have a token "*" */
+    /* The subject is looked up literally, because a stored subject may have a token "*". */
+    if (m->kind == MATCH_LITERAL) {
         struct subject_entry *e = subject_index_find(s->fs->subjects, m->literal);
         if (e != NULL)
             (void)note(&n, m->literal, e);
@@ -99,7 +101,7 @@ static void use_index(struct search *s)
 
 /* ---- the blocks ---- */
 
-/* Moves the search into the next block with messages, and returns that; NULL if there is none. */
+/* Moves the search into the next block with messages, and returns that block, or NULL if there is none. */
 static struct block *enter_block(struct search *s)
 {
     const struct file_store *fs = s->fs;
@@ -188,7 +190,7 @@ static bool skip_gap(struct search *s)
     return true;
 }
 
-/* Examines the next window that may have a match. The summary is not asked where a match is likely. */
+/* Examines the next window that may have a match. The summary is not consulted where a match is likely. */
 static enum store_rc step(struct search *s, struct block *b, struct store_msg *out)
 {
     if (s->work > 0 || ((s->is_vague || s->passed != NULL) && !block_has_part(b, s->at))) {
@@ -231,8 +233,9 @@ static enum store_rc run(struct search *s, struct store_msg *out)
     return rc;
 }
 
-/* A search for a subject's end that has to wait keeps its position in the index. Thousands of gets may wait
- * at once, and each would have to look through the gaps of all others. */
+/* Saves the position of an interrupted search for a subject's first or last message as a tighter bound in the
+ * index, and returns true if it did. Gaps would not scale: thousands of gets may wait at once, and each would
+ * have to look through the gaps of all others. */
 static bool tighten_bound(const struct search *s, uint64_t start)
 {
     struct subject_entry *e =
@@ -281,8 +284,8 @@ enum store_rc walk_down(struct file_store *fs, const struct matcher *f, uint64_t
 }
 
 /* The index has no lists of the messages from before the start, so a put or a read has to search among the
- * other subjects. Each such search also advances one pass over the store, after which none has to. An error
- * ends the pass, and is left to the read that needs the block. */
+ * other subjects. Each such search also advances one pass over the store, which builds the lists and so ends
+ * those searches. An error ends the pass, and is left to the read that needs the block. */
 void fs_learn_histories(struct file_store *fs, slice subject)
 {
     enum { SUBJECTS_MIN = 1024, STEP_BYTES = 1 << 20, MESSAGE_COST = 256 };

@@ -6,8 +6,9 @@
 
 #define FILE_MAX (UINT64_C(1) << 30)
 
-/* No server leaves a stream that had messages without any block, so then the witness was lost with them. A
- * replica needs no such rule, because its log has it fetch everything. */
+/* Sets *all if the list has blocks and the directory has none. No server leaves a stream that had messages
+ * without any block, so the witness was then lost with them. A replica needs no such rule, because its Raft
+ * log makes it fetch everything. */
 static enum store_rc has_lost_all(struct file_store *fs, bool *all)
 {
     const struct block_list *l = &fs->inventory.listed;
@@ -31,7 +32,8 @@ static enum store_rc list_counts(struct file_store *fs, bool *counts)
     *counts = false;
     if (storage_lost_claims(fs->host.port)) /* The damaged journal may have had later changes of the file. */
         return STORE_OK;
-    if (storage_origin(storage_of(fs->host.port)) == STORAGE_COPIED) /* The list is of another time. */
+    /* The list may be older or newer than the blocks. */
+    if (storage_origin(storage_of(fs->host.port)) == STORAGE_COPIED)
         return has_lost_all(fs, counts);
     int rc = stat_witness(fs);
     *counts = rc == 0;
@@ -95,7 +97,8 @@ static struct block *loaded_block(const struct file_store *fs, uint32_t number, 
     return *at < fs->block_count && fs->blocks[*at]->index == number ? fs->blocks[*at] : NULL;
 }
 
-/* Reports the block's messages from that sequence on. The recovery takes back those that it finds. */
+/* Reports the block's messages from `first` on as lost. The recovery withdraws the report for those that it
+ * finds. */
 static void report_from(struct file_store *fs, const struct listed_block *e, uint64_t first)
 {
     if (first <= e->last)
@@ -131,7 +134,8 @@ static uint64_t end_of_last(const struct file_store *fs, const struct listed_blo
     return known < STORE_SEQUENCE_MAX - most ? known + most : known;
 }
 
-/* The file keeps its claim until the loss takes its place there. */
+/* Records the loss of a listed block. blocks.db keeps listing the block until it is rewritten with the
+ * loss. */
 static void note_damage(struct file_store *fs, const struct listed_block *e)
 {
     struct inventory *v = &fs->inventory;
@@ -153,8 +157,8 @@ static void drop_damaged(struct block_list *l)
     l->count = kept;
 }
 
-/* Sets *older if a file that is larger than listed ends before the block's last sequence. A copy from before
- * the block was full and compressed does. */
+/* Sets *older if a file that is larger than listed ends before the block's last sequence. That is so for a
+ * copy from before the block was full and compressed. */
 static enum store_rc check_larger(struct file_store *fs, const struct listed_block *e, bool *older)
 {
     struct byte_buf plain = {0};
@@ -179,7 +183,7 @@ enum store_rc inventory_check(struct file_store *fs, bool fits, bool starting, s
     uint64_t indexed = fs->inventory.indexed = prior->last;
     enum store_rc rc = STORE_OK;
     if (!fs->inventory.complete && starting)
-        fs_doubt_losses(fs); /* Only index.db has reported them. */
+        fs_doubt_losses(fs); /* Only index.db has reported the losses so far. */
     for (size_t i = 0, at = 0; rc == STORE_OK && i < l->count; i++) {
         struct listed_block *e = &l->items[i];
         struct disk_stat st;
@@ -196,8 +200,8 @@ enum store_rc inventory_check(struct file_store *fs, bool fits, bool starting, s
                : found == 0 ? "truncated"
                             : "missing",
                e->first);
-        /* index.db knows better which messages the block still had, and has reported those of a missing file.
-         */
+        /* index.db knows more exactly which messages the block still had. Reading it has already reported
+         * those of a missing file. */
         const struct store_range range = {e->first, e->sealed ? e->last : indexed};
         struct block *b = fits ? loaded_block(fs, e->number, &at) : NULL;
         if (b != NULL)
@@ -250,7 +254,7 @@ void inventory_check_loaded(struct file_store *fs, struct store_state *prior)
     prior->last = fs->inventory.unread > prior->last ? fs->inventory.unread : prior->last;
     fs->inventory.unread = 0;
     fs_bound_losses(fs);
-    /* The first sequence of a lost end stands for the others, whose number nobody knows. */
+    /* The number of messages in a lost last block is unknown, so only its first sequence is listed. */
     if (fs->inventory.lost_last != 0 && fs->repair.files.last > fs->last)
         fs_add_lost(fs, fs->last + 1, fs->last + 1, 0);
     fs->inventory.due = true;

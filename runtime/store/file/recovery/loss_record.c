@@ -1,7 +1,8 @@
 /* Compares the losses that blocks.db remembers with the blocks that a recovery has found. */
 #include "store/file/recovery/recovery.h"
 
-/* Takes the messages that the store has off the list. A damaged block still counts those that it lacks. */
+/* Takes the messages that the store has off the list of losses. Damaged blocks are skipped, because they
+ * still count the messages that they lack. */
 static void forget_found(struct file_store *fs, struct store_range r)
 {
     struct store_range run;
@@ -26,8 +27,9 @@ void fs_bound_losses(struct file_store *fs)
         forget_found(fs, fs->repair.files);
 }
 
-/* Moves the start of a lost range past the next block that has returned, and lists the part before it. What
- * an intact block lacks between its ends was removed. Returns false if there is no such block. */
+/* Moves the start of a lost range past the next block whose file was restored, and lists the part before that
+ * block as lost. Messages that an intact block lacks between its ends were removed, not lost. Returns false
+ * if there is no such block. */
 static bool pass_returned_block(struct file_store *fs, struct store_range *lost)
 {
     struct store_range run;
@@ -54,7 +56,8 @@ void fs_restore_losses(struct file_store *fs, const struct listed_losses *l)
             returned = true;
         if (r.first > r.last)
             continue;
-        /* index.db may be older than the damage, or the record older than the repair. The block decides. */
+        /* index.db may be older than the damage, or the record of the loss older than the repair. Loading the
+         * block decides. */
         struct block *b = fs_live_run(fs, r.first, &run);
         bool decided = b == NULL || run.first > r.last || block_load(b, &m) == STORE_OK;
         fs_relist_lost(fs, r.first, r.last);
@@ -65,7 +68,7 @@ void fs_restore_losses(struct file_store *fs, const struct listed_losses *l)
         fs->repair.files = (struct store_range){0, 0};
     fs->repair.damaged |= l->state.damaged;
     fs->repair.unverified |= l->state.unverified && fs->repair.has_peers;
-    /* The recovery may have written the file without them. */
+    /* The recovery may have rewritten blocks.db without these losses. */
     fs->inventory.losses_due |=
         l->count > 0 || l->files.first != 0 || l->state.damaged || l->state.unverified;
 }

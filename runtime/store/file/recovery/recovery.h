@@ -23,7 +23,7 @@ enum store_rc fs_recover(struct file_store *, int64_t now);
 enum store_rc fs_recover_again(struct file_store *);
 /* Gives each block with an N.key.old the key that opens it. Call it before fs_replay. */
 enum store_rc fs_settle_old_keys(struct file_store *);
-void fs_forget_all(struct file_store *); /* blocks, subjects, counts: before a reload */
+void fs_forget_all(struct file_store *); /* Frees the blocks, subjects and counts before a reload. */
 
 /* ---- rebuild.c ---- */
 
@@ -32,32 +32,34 @@ enum store_rc fs_add_unlisted(struct file_store *, const struct block_numbers *)
 
 /* ---- replay.c ---- */
 
-/* At open: bytes that only the journal of a crashed process has go into their blocks. */
+/* When the store is opened, writes into the blocks the bytes that only the journal of a crashed process
+ * has. */
 enum store_rc fs_replay(struct file_store *);
 
 /* ---- inventory_check.c ---- */
 
-/* Reads the file at a start. The caller hands `losses` to fs_restore_losses after the recovery. */
+/* Reads blocks.db at a start. The caller hands `losses` to fs_restore_losses after the recovery. */
 enum store_rc inventory_load(struct file_store *, struct listed_losses *losses);
-/* Reports the messages of listed blocks that are missing or too short, and raises prior->last to theirs. Call
- * it after reading index.db, which had that last sequence. With `fits`, the blocks are as index.db has them.
- */
+/* Reports the messages of listed blocks that are missing or too short, and raises prior->last to their last
+ * sequence. Call it after reading index.db, whose last sequence is in `prior`. With `fits`, the store's
+ * blocks were loaded from index.db. */
 enum store_rc inventory_check(struct file_store *, bool fits, bool starting, struct store_state *prior);
-/* Reports a listed block in which a rebuild has found damage and no record. `torn`: a crash can leave that.
- */
+/* Reports a listed block in which a rebuild has found damage and no record. `torn` says that a crash can have
+ * caused the damage. */
 void inventory_note_unreadable(struct file_store *, struct listed_block, bool torn);
 /* Returns true at a start, if neither the list, index.db nor the journal shows that the
  * record at that offset of a block was durable. `before` is the last sequence before the record. */
 bool inventory_may_be_unsynced(const struct file_store *, uint32_t number, uint64_t offset, uint64_t before);
 /* Reports sequences that lie between the last listed block and the next file. */
 void inventory_note_gap(struct file_store *, uint64_t first, uint64_t last);
-/* Completes those reports after the blocks were loaded, and raises prior->last likewise. */
+/* Completes the reports of losses after the blocks were loaded, and raises prior->last as inventory_check
+ * does. */
 void inventory_check_loaded(struct file_store *, struct store_state *prior);
 
 /* ---- loss_record.c ---- */
 
 void fs_bound_losses(struct file_store *);
-/* Adds the recorded losses to those that the recovery has found, except those whose files have returned. */
+/* Adds the recorded losses to those that the recovery has found, except those whose files were restored. */
 void fs_restore_losses(struct file_store *, const struct listed_losses *);
 
 #endif

@@ -1,7 +1,7 @@
 /* Remembers the removals that are not durable yet (store/absence.h).
  *
- * A short log has the latest of them. The usual question, for a key that a bucket lacks, needs only the marks
- * of the removals that left a subject empty, so it has an answer also when the log has overflowed. */
+ * A short log has the latest of them. The usual query, for a key that a bucket lacks, needs only the marks of
+ * the removals that left a subject empty, so it works even when the log has overflowed. */
 #include "store/absence.h"
 
 #include "base/hash.h"
@@ -10,7 +10,7 @@
 
 enum { LOG_MAX = 16 << 10 };
 
-/* An entry of the log, which its subject follows. */
+/* An entry of the log. Its subject is stored after it. */
 struct removed {
     uint64_t mark, seq, subject_len;
 };
@@ -53,7 +53,8 @@ static void log_removal(struct file_store *fs, uint64_t seq, slice subject)
     buf_slice(&fs->removals, subject);
 }
 
-/* The removal of a single message is counted in `written` before it is reported. Others may not be yet. */
+/* The removal of a single message is counted in `written` before this call. The removal of many may not be
+ * counted yet. */
 void fs_note_removal(struct file_store *fs, uint64_t seq, slice subject)
 {
     if (subject.len == 0 || fs->subjects == NULL) {

@@ -14,7 +14,8 @@
 
 #include "store/file/state/types.h"
 
-#define BLOCK_JOB_INLINE_MAX (256u << 10) /* bytes that the owner handles itself, in about a millisecond */
+/* The owner handles a block of up to this many bytes itself, in about a millisecond. */
+#define BLOCK_JOB_INLINE_MAX (256u << 10)
 
 enum block_job_state {
     BLOCK_JOB_QUEUED,
@@ -25,10 +26,10 @@ enum block_job_state {
 
 struct block_job_ops {
     enum block_job_kind kind;
-    size_t size; /* of the struct that begins with a struct block_job */
+    size_t size; /* The size of the kind's own struct, which begins with a struct block_job. */
     /* Optional. Fills in the kind's own fields before the job is queued. */
     void (*prepare)(struct block_job *);
-    /* [job] Its result becomes `rc`. */
+    /* [job] Does the work. Its result becomes `rc`. */
     enum store_rc (*work)(struct block_job *);
     /* Optional. Called after `work` has succeeded for an unchanged block. Returns true to run `work` again.
      */
@@ -41,7 +42,7 @@ struct block_job_ops {
 
 struct block_job {
     const struct block_job_ops *ops;
-    struct block_job *next; /* in the cache's queue, until it has finished */
+    struct block_job *next; /* The link in the cache's queue, until the job has finished. */
     struct file_store *fs;  /* NULL: the store is closed */
     struct block *block;    /* NULL: the block has changed or is gone */
     enum block_job_state state;
@@ -50,17 +51,18 @@ struct block_job {
         mark; /* the store's changes that the new content relies on; UINT64_MAX: not all have a record yet */
     uint8_t new_key_file[CRYPT_KEY_FILE_MAX];
     size_t new_key_size; /* 0: the staged file is not encrypted */
-    bool key_is_staged;  /* the upkeep has got it as N.key.new */
+    bool key_is_staged;  /* The new key has been handed to the upkeep job, to be written as N.key.new. */
 
-    /* The job owns the rest while it runs. */
+    /* While the job runs, it owns the fields below. */
     char path[DISK_PATH_MAX];
     struct crypt_key key, new_key;
     struct block_file file;
     enum store_rc rc;
     struct disk_file *staged;
-    bool is_staged;       /* the new content is durable in that file */
-    uint64_t last;        /* a sequence that a record of the new content reaches */
-    struct block learned; /* belongs to no store; has the hash key, and what the job has found out */
+    bool is_staged; /* The new content is durable in the staged file. */
+    uint64_t last;  /* a sequence that a record of the new content reaches */
+    /* A scratch block that belongs to no store. It has the hash key, and receives what the job finds out. */
+    struct block learned;
 };
 
 #endif

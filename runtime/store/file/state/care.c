@@ -1,7 +1,7 @@
 /* Decides which blocks are worth compacting or compressing, and schedules maintenance for them. */
 #include "store/file/state/state.h"
 
-#define MAJOR_GAIN (256u << 10) /* bytes: such a compaction does not wait */
+#define MAJOR_GAIN (256u << 10) /* A compaction that gains this many bytes is not postponed. */
 
 bool block_is_worth_compacting(const struct block *b)
 {

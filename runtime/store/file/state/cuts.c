@@ -1,4 +1,4 @@
-/* Remembers the files whose tails a failed write has left, until a reload truncates them. */
+/* Remembers the files in which a failed write has left an invalid tail, until a reload truncates them. */
 #include "store/file/state/state.h"
 
 #include <assert.h>
@@ -16,8 +16,8 @@ void fs_note_cut(struct file_store *fs, struct cut_file c)
     fs->cuts[fs->cut_count++] = c;
 }
 
-/* How much of the block's file counts: behind it lies what a failed write has left and nobody could cut off
- * yet. */
+/* Returns the valid length of the block's file, which has `size` bytes. Any bytes after that were left by a
+ * failed write, and could not be truncated yet. */
 uint64_t fs_sound_size(const struct block *b, uint64_t size)
 {
     for (size_t i = 0; i < b->fs->cut_count; i++) {

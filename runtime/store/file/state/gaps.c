@@ -1,4 +1,4 @@
-/* What interrupted searches have ruled out.
+/* Remembers the gaps: ranges in which interrupted searches have found no match.
  *
  * A search that returns STORE_AGAIN is repeated with the same arguments. Were it to start over, it would
  * evict what was fetched for it and never finish. So the store remembers the range in which the filter has no

@@ -5,8 +5,8 @@
  * ranges, which every rebuild applies like tombstones. That reads no block and takes about two bytes a gap.
  *
  * Invariants:
- *  1. The end of index.db says whether other files record all of its gaps (enum index_removals). If not, it
- *     knows at least what the list does, and replaces it.
+ *  1. The end of index.db says whether other files record all of its gaps (enum index_removals). If not,
+ *     index.db has at least the gaps of the list, and replaces it.
  *  2. A sequence leaves the list durably before a message can get it again.
  *  3. The Go server and earlier releases would not keep invariant 2. The file has a name that they delete
  *     whenever they open a store, and the journal never creates it.
@@ -26,12 +26,12 @@ struct file_store;
 
 struct inherited {
     struct removed_list list;
-    bool unsaved; /* the file lacks some of it */
-    /* Of the present recovery: the gaps of index.db, and its last sequence and time. */
+    bool unsaved; /* The file lacks a part of `list`. */
+    /* During a recovery: the gaps of index.db, and its last sequence and time. */
     struct removed_list offered;
     uint64_t offered_last;
     int64_t offered_ts;
-    /* Of a start that has changed the encryption: how index.db was written. */
+    /* After a start that has changed the encryption: how the old index.db is encrypted. */
     enum { FORMER_SAME, FORMER_PLAIN, FORMER_KEY } former;
     struct crypt_key former_key;
 };

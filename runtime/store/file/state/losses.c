@@ -16,7 +16,8 @@ static bool has_room(struct lost_list *l)
 
 static void push_range(struct lost_list *l, struct store_lost what)
 {
-    if (has_room(l)) /* else it is forgotten: the ranges are for people and repair */
+    /* On allocation failure the range is dropped. The list only serves reports and repairs. */
+    if (has_room(l))
         l->ranges[l->count++] = what;
 }
 
@@ -63,7 +64,7 @@ void fs_not_lost(struct file_store *fs, uint64_t first, uint64_t last)
 {
     struct lost_list *l = &fs->lost;
     for (size_t i = 0; i < l->count;) {
-        struct store_lost *r = &l->ranges[i]; /* until one more is pushed */
+        struct store_lost *r = &l->ranges[i]; /* The pointer is valid until push_range. */
         if (r->first == 0 || r->last < first || r->first > last) {
             i++;
             continue;
@@ -183,8 +184,8 @@ void fs_forget_losses(struct file_store *fs)
     fs->repair.files = fs->repair.doubted = (struct store_range){0, 0};
 }
 
-/* The first sequence also moves when the oldest messages are lost, so only a move between two calls without a
- * reload counts. */
+/* Forgets the losses that the store's first sequence has passed. The first sequence also moves when the
+ * oldest messages are lost, so only a move between two calls without a reload counts. */
 void fs_expire_losses(struct file_store *fs)
 {
     struct repair_state *r = &fs->repair;

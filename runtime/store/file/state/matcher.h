@@ -1,20 +1,21 @@
-/* matcher.h: a filter made ready, and the walks over messages that match it. Inside the file store. */
+/* matcher.h: a prepared subject filter, and helpers for the walks over its matches. Internal to the file
+ * store. */
 #ifndef STORE_FILE_MATCHER_H
 #define STORE_FILE_MATCHER_H
 
 #include "store/file/state/types.h"
 
-#define READ_COST    4   /* of reading a message, in visits of a subject in the index */
-#define SUMMARY_COST 256 /* of a look into a block's summary, in messages */
+#define READ_COST    4   /* The cost of reading a message, counted in visits of a subject in the index. */
+#define SUMMARY_COST 256 /* The cost of a query of a block's summary, counted in messages. */
 
-/* Takes work off the budget of a piece. STORE_AT_ONCE never runs out. */
+/* Subtracts work from the budget of a step. STORE_AT_ONCE never runs out. */
 static inline void budget_spend(size_t *budget, uint64_t n)
 {
     if (*budget != STORE_AT_ONCE)
         *budget -= n < *budget ? (size_t)n : *budget;
 }
 
-/* Returns the value of turn_spent at which a piece ends early, for example because its messages are large. */
+/* Returns the value of turn_spent at which a step ends early, for example because its messages are large. */
 static inline uint64_t budget_deadline(size_t budget)
 {
     return budget == STORE_AT_ONCE ? UINT64_MAX : turn_spent() + turn_allows(UINT32_MAX);
@@ -46,7 +47,7 @@ static inline bool matcher_takes(const struct matcher *m, slice subject)
     return store_filter_matches(m->set, subject);
 }
 
-/* Rules out places of a block by their signatures. Zeroed but for the matcher at first. */
+/* A sieve rules out windows of a block by their signatures. Initialize it with the matcher and zeros. */
 #define SIEVE_MAX 8
 struct sieve {
     const struct matcher *matcher;

@@ -14,7 +14,8 @@ bool block_numbers_have(const struct block_numbers *n, uint32_t number)
     return bsearch(&number, n->numbers, n->count, sizeof number, block_number_compare) != NULL;
 }
 
-/* N of "N.blk" (decimal, no leading zeros, 1..2^32-1); 0 when the name is none such. */
+/* Returns N for a name that is N followed by the suffix, and otherwise 0. N is decimal, without leading
+ * zeros, and at most 2^32-1. */
 uint32_t fs_block_number(const char *name, const char *suffix)
 {
     uint64_t n = 0;

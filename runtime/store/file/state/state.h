@@ -28,18 +28,19 @@
 
 bool block_append_to_list(struct file_store *, struct block *);
 void block_unlist(struct file_store *, struct block *);
-/* Position of the first block with last >= seq; block_count when none. */
+/* Returns the position of the first block with last >= seq, or block_count if there is none. */
 size_t block_position(const struct file_store *, uint64_t seq);
 /* The block that covers seq (first <= seq <= last); NULL when none does. */
 struct block *block_of(const struct file_store *, uint64_t seq);
 void block_path(const struct block *, const char *suffix, char out[DISK_PATH_MAX]); /* suffix like ".blk" */
-/* The first run of live sequences at or above `from`: false when there is none. */
+/* Finds the block's first run of live sequences at or above `from`. Returns false if there is none. */
 bool block_live_run(const struct block *, uint64_t from, uint64_t *first, uint64_t *last);
-/* How many live messages it has in first..last. */
+/* Returns the number of the block's live messages in first..last. */
 uint64_t block_live_count(const struct block *, uint64_t first, uint64_t last);
-/* Returns up to how many messages of a subject the index lists; 0: none. */
+/* Returns the most messages of one subject whose sequences the index lists, or 0 if it keeps no lists. */
 uint32_t fs_listed_most(const struct file_store *);
-/* Where the oldest record may be that a tombstone of the block is for: 0 when no older file has any. */
+/* Returns the lowest sequence that may have a record in an older block, and so may need a tombstone of this
+ * block. Returns 0 if no older file has a message record. */
 uint64_t fs_oldest_record(const struct block *);
 /* Records the sizes of a block whose file has turned out to be compressed; index.db does not say so. */
 void block_found_compressed(struct block *, uint64_t plain_size, uint64_t file_size);
@@ -47,22 +48,24 @@ void block_found_compressed(struct block *, uint64_t plain_size, uint64_t file_s
 /* ---- cache.c ---- */
 
 struct image *image_new(struct store_cache *, struct block *, uint64_t base, size_t cap);
-/* The same, of which somebody may need other parts later. */
+/* Works like image_new for a random read. The cache keeps such images longer. */
 struct image *image_new_lasting(struct store_cache *, struct block *, uint64_t base, size_t cap);
-/* Is it what was used last, of those that are passed over? So it is for who reads on and on. */
+/* Returns true if the image is the most recently used of its ring, as the previous window of a sequential
+ * reader is. */
 bool image_is_newest(const struct store_cache *, const struct image *);
-/* Around bytes of its own: takes them over (also when it fails). */
+/* Creates an image that takes ownership of the buffer's bytes. */
 struct image *image_adopt(struct store_cache *, struct block *, struct byte_buf *);
 void image_free(struct store_cache *, struct image *);
-/* Room for n more bytes behind len: false when out of memory. Never moves bytes that a write under way uses.
- */
+/* Makes room for `n` more bytes after `len`. Returns false on allocation failure. It never moves bytes that a
+ * write in flight uses. */
 bool image_room(struct store_cache *, struct image *, size_t n);
 bool image_add_offset(struct image *, uint32_t offset, uint64_t seq);
-/* Charge what it has become, and drop others until the budget holds. */
+/* Charges the image's current size to the cache, and evicts other images until the budget holds. */
 void image_grown(struct store_cache *, struct image *);
-/* The same for who reads it: it is wanted. */
+/* Works like image_grown, and also records that the image was read. */
 void image_touch(struct store_cache *, struct image *);
-/* What could not be dropped because it was not on disk may be now, and the block's image is. */
+/* Call it after bytes of the block were written. It evicts what could not be evicted before, and the block's
+ * image if that is idle. */
 void image_settled(struct store_cache *, struct block *);
 /* Returns false if, under a memory limit, the images being written leave no room for so many more bytes. */
 bool cache_affords(const struct store_cache *, size_t bytes);
@@ -80,12 +83,12 @@ struct signature signature_of_filter(slice filter);
 
 /* Must be called whenever a message appears at a sequence that is not above the last. */
 void fs_forget_searches(struct file_store *);
-/* Frees what no search has used for some seconds. */
+/* Frees the gaps that no search has used for 30 seconds. */
 void fs_age_searches(struct file_store *, int64_t now);
 /* Returns the filter's gap that a search from `at` meets first, or NULL. */
 struct store_work *gap_ahead(struct file_store *, struct store_filter, uint64_t at, bool up);
-/* Records a gap. `known` is NULL or a gap of the filter that overlaps it, which is then widened. `finished`:
- * the search has its result. Returns false on allocation failure. */
+/* Records a gap. `known` is NULL or a gap of the filter that overlaps it, which is then widened. `finished`
+ * says that the search has its result. Returns false on allocation failure. */
 bool gap_note(struct file_store *, struct store_filter, struct store_work *known, uint64_t first,
               uint64_t last, bool finished);
 
@@ -106,20 +109,21 @@ bool block_numbers_have(const struct block_numbers *, uint32_t number);
 uint32_t fs_block_number(const char *name, const char *suffix);
 /* Compares two uint32_t for qsort and bsearch. */
 int block_number_compare(const void *, const void *);
-/* Writes the path of the file of a block that need not be listed. */
+/* Writes the path of a block's file by its number. The block need not be in the store's list. */
 void fs_numbered_path(const struct file_store *, uint32_t block, const char *suffix,
                       char path[DISK_PATH_MAX]);
 
 /* ---- cuts.c ---- */
 
-/* How much of the block's file of that size counts. */
+/* Returns the valid length of the block's file, which has `size` bytes. */
 uint64_t fs_sound_size(const struct block *, uint64_t size);
 /* Notes that the file of an existing block is to be cut before it is read again. */
 void fs_note_cut(struct file_store *, struct cut_file);
 
 /* ---- unlinks.c ---- */
 
-void fs_unlink_path_later(struct file_store *, const char *path); /* NULL: sync the folder in between */
+/* A NULL path syncs the directory between the earlier and the later unlinks. */
+void fs_unlink_path_later(struct file_store *, const char *path);
 void fs_forget_unlinks(struct file_store *);
 /* Orders the unlink after all records that the store has now. */
 void fs_order_unlink(const struct file_store *, struct later_unlink *);
@@ -130,26 +134,28 @@ enum store_rc fs_lost_data(struct store *, struct store_lost *out, size_t max, s
                            uint64_t *bytes);
 void fs_add_lost(struct file_store *, uint64_t first, uint64_t last, uint64_t bytes);
 void fs_not_lost(struct file_store *, uint64_t first, uint64_t last);
-/* Messages were found missing; `first` is 0 when their sequences are unknown. */
+/* Records that messages were found missing. `first` is 0 if their sequences are unknown. */
 void fs_repair_note_lost(struct file_store *, uint64_t first);
 /* Returns STORE_AGAIN in place of the result of a read while the guard holds reads back. */
 enum store_rc fs_repair_guard_read(const struct file_store *, enum store_rc);
 /* Returns whether index.db must not be written now. */
 bool fs_repair_is_pending(const struct file_store *);
-/* Lists a loss that was reported before. */
+/* Adds a loss that was reported before to the list, without reporting it again. */
 void fs_relist_lost(struct file_store *, uint64_t first, uint64_t last);
-/* The file of the block with these sequences is missing or truncated. */
+/* Records that the file of the block with these sequences is missing or truncated. */
 void fs_note_lost_file(struct file_store *, uint64_t first, uint64_t last);
-/* A recovery has found damage that may have taken all messages from `seq` to the next intact one.
- * fs_bound_losses reports them after the blocks are loaded. */
+/* Records that a recovery has found damage that may have taken all messages from `seq` to the next intact
+ * one. fs_bound_losses reports them after the blocks are loaded. */
 void fs_note_lost_from(struct file_store *, uint64_t seq);
-/* Keeps the losses so far out of the record. They come from an index.db, and one that the Go server has left
- * in a crash also names blocks that it has deleted. A replica's peers settle that. */
+/* Keeps the losses that are listed so far out of blocks.db. They come from an index.db, and one that the Go
+ * server has left in a crash also names blocks that it has deleted. On a replica it does nothing, because the
+ * peers decide. */
 void fs_doubt_losses(struct file_store *);
-/* Returns true if a lost file may be put back. Until then a start rebuilds the state from the blocks, and the
- * tombstones for that file stay. */
+/* Returns true if an operator may still restore a lost block file. Until then a start rebuilds the state from
+ * the blocks, and the tombstones for that file stay. */
 bool fs_awaits_files(const struct file_store *);
-/* Fills in what is to be recorded. The caller frees out->ranges. Returns false on allocation failure. */
+/* Fills `out` with the losses that blocks.db is to record. The caller frees out->ranges. Returns false on
+ * allocation failure. */
 bool fs_list_losses(const struct file_store *, struct listed_losses *out);
 void fs_forget_losses(struct file_store *);
 /* Forgets the losses that removals from the front have passed, unless they still await a decision. */
@@ -161,11 +167,12 @@ void fs_repair_wake_owner(struct file_store *);
 
 /* ---- care.c ---- */
 
-/* The block has lost a message or is no longer the last: it may be worth compacting or compressing. */
+/* Schedules maintenance if the block is worth compacting or compressing. Call it after a message was removed
+ * from the block, or the block was sealed. */
 void fs_may_need_care(struct block *);
 /* Returns true if the block has so much garbage that maintenance compacts it without a pause. */
 bool block_needs_major_compaction(const struct block *);
-/* The block's file changes or goes, so results for it are discarded. */
+/* Discards the results of the block's jobs. Call it when the block's file changes or is removed. */
 void block_jobs_forget(const struct block *);
 /* Returns true if less than half of the file is needed. */
 bool block_is_worth_compacting(const struct block *);

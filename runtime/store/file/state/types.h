@@ -31,8 +31,8 @@ struct block_job;
 enum block_job_kind { BLOCK_JOB_COMPACT, BLOCK_JOB_COMPRESS, BLOCK_JOB_SUMMARY, BLOCK_JOB_KINDS };
 
 /* A floor is a tombstone that also removes every earlier sequence (tombstones.c). Its timestamp is FLOOR_TIME
- * plus its offset in the block, a time in the year 1754. The offset makes two floors differ: index.db knows
- * the end of the last block by the checksum of the last record. */
+ * plus its offset in the block, a time in the year 1754. The offset makes two floors differ: index.db
+ * identifies the end of the last block by the checksum of the last record. */
 #define FLOOR_TIME (RECORD_TIME_NONE + 1)
 
 static inline bool is_floor_time(int64_t ts)
@@ -46,16 +46,16 @@ static inline bool record_is_floor(const struct record *r)
 
 /* ---- images (cache.c) ---- */
 
-/* Bytes that an image and a write under way share. */
+/* A buffer that an image shares with a write in flight. */
 struct image_buf {
     uint8_t *bytes;
     size_t cap;
     unsigned refs;
-    bool mapped; /* not from the heap */
+    bool mapped; /* The bytes are a memory mapping, and not from the heap. */
 };
 
-/* The content of a block in plain form, or a part of it: of the last block what lies from `base` on, or a
- * window (window.c). `offsets` are the places of message records, by rising sequence, relative to base. */
+/* A block's plain content in memory, or a part of it: the last block's bytes from `base` on, or a window
+ * (window.c). `offsets` has the offsets of the message records, by rising sequence, relative to `base`. */
 struct image {
     struct image_buf *buf;
     uint64_t base;
@@ -63,37 +63,41 @@ struct image {
     uint32_t *offsets;
     size_t count;
     size_t offset_cap;
-    uint64_t first_seq; /* of offsets[0]; a look-up need not touch that record */
+    /* The sequence of the record at offsets[0], so that a look-up need not touch that record. */
+    uint64_t first_seq;
     struct block *block;
     struct table_item selection; /* has a key if the image is a selection (summary_query.c) */
     bool is_window;
-    size_t place;   /* of a window: which one, */
-    uint64_t since; /* and the sequences that it answers for */
+    size_t place;   /* For a window: its index in the block's places. */
+    uint64_t since; /* For a window: `since` to `until` are the sequences that it covers. */
     uint64_t until;
-    struct image *older; /* in the cache's ring */
+    struct image *older; /* The links in the cache's LRU ring. */
     struct image *newer;
     size_t charged;
-    unsigned read; /* the cache's `rests` when somebody last wanted it */
-    bool lasting;  /* somebody jumps about, and may come back: it is kept longer than what is written, or read
-                    * on and on
-                    */
+    unsigned read; /* The cache's `rests` at the last read of the image. */
+    /* The image was loaded for a random read, which may recur. It is kept longer than images that are written
+     * or read sequentially. */
+    bool lasting;
 };
 
 struct store_ring {
-    struct image ends; /* ends.newer: the oldest, ends.older: the newest */
+    struct image ends; /* The ring's sentinel. ends.newer is the oldest image, and ends.older the newest. */
     size_t used;
 };
 
 struct store_cache {
     size_t budget;
-    struct store_cache_pool *pool; /* or NULL */
-    size_t pooled;                 /* bytes that it has entered in pool->used */
+    struct store_cache_pool *pool; /* The shared pool, or NULL. */
+    size_t pooled;                 /* The bytes that this cache has added to pool->used. */
     unsigned rests;                /* how often store_cache_rest was called */
-    unsigned spared;               /* ... when `spare` came */
-    struct store_ring rings[2];    /* by `lasting`; the first gets a quarter of the budget at most */
+    unsigned spared;               /* The value of `rests` when `spare` was set. */
+    /* Indexed by image.lasting. The first ring gets at most a quarter of the budget. */
+    struct store_ring rings[2];
     struct image_buf *spare;
-    size_t draft_bytes;                      /* summary_build.c */
-    struct block_job *jobs[BLOCK_JOB_KINDS]; /* queues of its stores' jobs; only the first may be running */
+    size_t draft_bytes; /* The memory of the draft summaries (summary_build.c). */
+    /* For each kind, the queue of the jobs of all stores that use the cache. Only the first may be
+     * running. */
+    struct block_job *jobs[BLOCK_JOB_KINDS];
 };
 
 static inline uint8_t *image_record(const struct image *m, size_t i)
@@ -104,7 +108,8 @@ static inline uint64_t image_seq(const struct image *m, size_t i)
 {
     return get_u64(image_record(m, i) + 4);
 }
-/* The sequences that it answers for: what of its block has none of them in it is not there. */
+/* image_since and image_until return the range of sequences that the image covers. A sequence in that range
+ * without a record in the image has none in the block. */
 static inline uint64_t image_since(const struct image *m)
 {
     return m->is_window ? m->since : m->base > 0 && m->count > 0 ? image_seq(m, 0) : 0;
@@ -117,7 +122,8 @@ static inline uint64_t image_until(const struct image *m)
 /* ---- blocks ---- */
 
 /* A Bloom filter over the tokens of subjects and their positions (signature.c). A filter can match a subject
- * only if the subject's signature has all bits of the filter's. Only blocks without a summary have them. */
+ * only if the subject's signature has all bits of the filter's. Only blocks without a summary have
+ * signatures. */
 struct signature {
     uint64_t bits[2];
 };
@@ -126,74 +132,91 @@ static inline bool signature_has(const struct signature *s, const struct signatu
     return (s->bits[0] & part->bits[0]) == part->bits[0] && (s->bits[1] & part->bits[1]) == part->bits[1];
 }
 
-/* Where reading a block can begin: at some of its message records. */
+/* The start of a window: a message record at which reading a block can begin. */
 struct place {
-    struct image *window; /* from here to the next place, when it is in memory */
-    uint32_t seq;         /* above places.first */
-    uint32_t at;          /* in the plain content */
+    struct image *window; /* The image from here to the next place, or NULL if it is not in memory. */
+    uint32_t seq;         /* The record's sequence minus places.first. */
+    uint32_t at;          /* The record's offset in the plain content. */
 };
 struct places {
     struct place *place;
     size_t count;
     size_t cap;
-    uint64_t first;   /* sequence of the first one's record */
-    uint64_t end;     /* of the plain content when that was learned */
-    unsigned records; /* from the last one on */
+    uint64_t first;   /* The sequence of the first place's record. */
+    uint64_t end;     /* The size of the plain content when the places were learned. */
+    unsigned records; /* The number of message records in the last window. */
     bool known;
-    struct byte_buf signatures;   /* of the messages of each window; empty: any window may match */
-    struct signature subjects;    /* the union of those */
-    struct envelope_piece *piece; /* of a compressed block: where its pieces lie; NULL: not known */
+    struct byte_buf signatures; /* One signature for each window. If it is empty, any window may match. */
+    struct signature subjects;  /* The union of `signatures`. */
+    /* For a compressed block: the offsets of its pieces, or NULL if they are not known. */
+    struct envelope_piece *piece;
     size_t piece_count;
 };
 
-#define BLOCK_GAPS_MAX 65536u /* deleted sequences above which a skip starts a new block */
+/* A skip starts a new block if the block would get more deleted sequences than this. */
+#define BLOCK_GAPS_MAX 65536u
 
 struct block {
     struct file_store *fs;
     uint32_t index;
-    uint64_t raw;   /* plain bytes, those not yet written included */
-    uint64_t disk;  /* bytes of the file when it is not the last block */
-    uint64_t bytes; /* of live messages */
+    uint64_t raw;   /* The plain size in bytes, including those that are not written yet. */
+    uint64_t disk;  /* The size of the file, unless this is the last block. */
+    uint64_t bytes; /* The size of the live messages. */
     uint64_t msgs;
-    uint64_t first; /* first live message; last + 1 without one */
+    uint64_t first; /* The sequence of the first live message, or last + 1 if there is none. */
     uint64_t last;
-    uint64_t base; /* the first message's record in the file, live or not; 0: not known, UINT64_MAX: none */
+    /* The sequence of the file's first message record, live or not. It is 0 if unknown, and UINT64_MAX if
+     * there is none. */
+    uint64_t base;
     int64_t first_ts; /* 0 without a message */
     int64_t last_ts;
-    struct seqset deleted; /* above first, up to last */
-    uint64_t ttls;         /* messages with a TTL that were ever put here; an upper bound */
+    struct seqset deleted; /* The removed sequences above `first`, up to `last`. */
+    /* An upper bound of the number of messages with a TTL that were ever stored in the block. */
+    uint64_t ttls;
     uint64_t schedules;
-    uint64_t tomb_max;    /* highest tombstone for a sequence below the block's own; 0: none */
-    uint64_t top;         /* highest sequence that any record in the file names, or more; 0: none */
-    uint64_t tomb_bytes;  /* of the tombstones that were still needed when maintenance last looked */
+    /* The highest sequence of a floor, or of a tombstone for an earlier block. 0 if there is none. */
+    uint64_t tomb_max;
+    /* An upper bound of the sequences that the file's records name. 0 if there is none. */
+    uint64_t top;
+    /* The size of the tombstones that were still needed at the last check by maintenance. */
+    uint64_t tomb_bytes;
     uint64_t staged_last; /* with `shrinks`: a sequence that both the old and the new file reach */
     struct seqset
         kept; /* if not empty: the only messages that have a record in the file (after a compaction) */
-    bool tombs_known; /* tomb_max and top are right (false: opened from index.db and never read) */
-    bool compressed;  /* on disk */
-    bool needs_sync;  /* bytes were written that are not synced */
-    bool in_journal;  /* the journal may hold bytes of it */
-    bool new_name;    /* its folder entry is not synced */
-    bool shrinks;     /* a job is about to replace its file, so the inventory claims only `staged_last` */
-    bool unrecorded;  /* no record tells of some of its removals, so only the unlink does */
-    bool read_self;   /* fetching it has failed: the next to ask reads it, and finds out why */
-    bool damaged;    /* some of its records are: what is lost was reported, and it is not rewritten unasked */
-    bool key_waits;  /* it is N.key.new that `key` is from */
+    /* tomb_max and top are valid. It is false for a block that came from index.db and was never read. */
+    bool tombs_known;
+    bool compressed; /* The file is compressed. */
+    bool needs_sync; /* bytes were written that are not synced */
+    bool in_journal; /* The journal may hold bytes of the block. */
+    bool new_name;   /* The file's directory entry is not synced yet. */
+    bool shrinks;    /* a job is about to replace its file, so the inventory claims only `staged_last` */
+    /* Some removals from the block have no record, so only unlinking the file makes them durable. */
+    bool unrecorded;
+    /* A job has failed to read the block. The next caller reads it synchronously, which diagnoses the
+     * cause. */
+    bool read_self;
+    /* Some records are damaged. The losses were reported, and only a repair or a recount rewrites the
+     * block. */
+    bool damaged;
+    bool key_waits;  /* `key` was loaded from N.key.new. */
     bool key_loaded; /* `key` is valid, or the file is known to be plain */
-    bool plain_file; /* not encrypted though the store is: from before a key was configured */
-    bool rekey;      /* encrypted, but not as configured now: to be rewritten */
-    bool ends_unknown; /* subjects' first and last messages in it are known as bounds only (from index.db) */
+    bool plain_file; /* The file is not encrypted although the store is, because it predates the key. */
+    bool rekey;      /* The file is not encrypted as the configuration now says, and is to be rewritten. */
+    /* For subjects whose first or last message is in this block, index.db has given only bounds. */
+    bool ends_unknown;
     struct crypt_key key;
     struct hash_key hash;
     struct image *image;
     struct places places;
-    struct summary *summary; /* its head, once that is validated (summaries.h) */
+    struct summary *summary; /* The head of the block's summary, once it is validated (summaries.h). */
     struct draft *draft;
     struct table selections;
-    uint32_t end_searches;     /* while ends_unknown */
-    uint32_t ends_page;        /* of the summary: where fs_learn_ends continues */
-    bool summary_failed;       /* it could not be written or removed; maintenance tries again in minutes */
-    struct storage_file *file; /* while it is written */
+    /* The number of searches for a subject's first or last message in the block while `ends_unknown`. */
+    uint32_t end_searches;
+    uint32_t ends_page; /* The page of the summary at which fs_learn_ends continues. */
+    /* The summary could not be written or removed. Maintenance tries again after some minutes. */
+    bool summary_failed;
+    struct storage_file *file; /* The open file, while the block is being written. */
     uint64_t handed;           /* plain bytes handed to the storage */
     uint64_t durable;          /* plain bytes known to be on disk as far as the sync mode promises */
     uint64_t reserved;
@@ -209,25 +232,29 @@ struct lost_list {
     uint64_t bytes;
 };
 
-/* The one job of a store that the storage has: a run of bytes of one block. */
+/* The store's commit job, which writes a run of one block's bytes. At most one is in flight, and `out` is
+ * then set. */
 struct commit {
     struct storage_job job;
     struct storage_write write;
     struct block *block;
-    struct image_buf *held; /* what write.ptr points into */
-    uint8_t *cipher;        /* or this */
+    struct image_buf *held; /* The image buffer that write.ptr points into. */
+    uint8_t *cipher;        /* For an encrypted block: the ciphertext that write.ptr points to. */
     char **unlinks;
     size_t unlink_count;
-    uint64_t end;  /* plain length of the block behind the write */
-    uint64_t mark; /* of the store, when this job completes all there was; else 0 */
+    uint64_t end; /* The block's plain length after the write. */
+    /* The store's mark that becomes durable with this job, or 0 if the job does not write all changes. */
+    uint64_t mark;
     uint64_t last_seq;
-    uint32_t named; /* the last block there was when the job went out, which may sync the folder */
+    /* The number of the last block when the job was submitted. A directory sync in the job covers the names
+     * up to it. */
+    uint32_t named;
     bool out;
 };
 
 /* The key of the next block, which the upkeep syncs ahead of time as N.new. */
 struct spare_key {
-    uint32_t number; /* of that block; 0: there is no spare */
+    uint32_t number; /* The number of that block, or 0 if there is no spare key. */
     bool is_durable;
     struct crypt_key key;
     uint8_t file[CRYPT_KEY_FILE_MAX];
@@ -236,43 +263,48 @@ struct spare_key {
 /* The store's second job (upkeep.c). */
 struct upkeep {
     struct storage_job job;
-    struct storage_write *writes; /* empty ones, for the files to sync */
-    struct synced_block *blocks;  /* one for each */
+    struct storage_write *writes; /* Empty writes that name the files to sync. */
+    struct synced_block *blocks;  /* One entry for each of `writes`. */
     char **unlinks;
     size_t unlink_count;
-    uint32_t named;              /* the last block there was when the job went out */
-    struct byte_buf index, ttls; /* index.db and thw.db; empty: none is due */
-    uint64_t index_mark;         /* the changes that they describe */
-    uint64_t synced;  /* with a sync interval: the changes that a power cut does not undo, or fewer */
-    uint64_t syncing; /* the same after the job that is out; 0: that job does not sync all blocks */
+    uint32_t named; /* The number of the last block when the job was submitted. */
+    /* The contents of index.db and thw.db that wait to be written. They are empty if none is due. */
+    struct byte_buf index, ttls;
+    uint64_t index_mark; /* The mark of the changes that `index` and `ttls` describe. */
+    uint64_t synced;     /* With a sync interval: a mark up to which a power cut undoes no change. */
+    /* The value of `synced` after the job in flight, or 0 if that job does not sync all blocks. */
+    uint64_t syncing;
     enum store_rc index_rc;
     struct spare_key spare;
-    struct storage_edits key_edits; /* follow the job that syncs the name of a rewritten block */
-    bool has_index;                 /* the job that is out writes them */
+    /* Edits of key files. They follow the job that syncs the name of a rewritten block. */
+    struct storage_edits key_edits;
+    bool has_index; /* The job in flight writes `index` and `ttls`. */
     bool sync_wanted;
     bool out;
 };
 
-/* A file to remove once everything written before it is durable, and before anything written later is on its
- * way: so a removal keeps its place among the records. */
+/* A file to unlink after all earlier records are durable, and before any later record is submitted. So the
+ * unlink keeps its order among the records. */
 struct later_unlink {
-    char *path;     /* NULL: sync the folder */
-    uint32_t block; /* the last one, */
-    uint64_t end;   /* and its plain bytes, when the file became useless */
+    char *path;     /* NULL stands for a sync of the directory. */
+    uint32_t block; /* The number of the last block when the unlink was queued. */
+    uint64_t end;   /* That block's plain size at that time. */
 };
 
-/* A file whose tail a failed write has left. */
+/* A file in which a failed write has left an invalid tail. */
 struct cut_file {
     uint32_t block;
-    uint64_t size; /* UINT64_MAX: all is good that is there, if only it is on disk */
-    bool again;    /* it was tried before: the file may show what is not on disk */
+    /* The length to truncate to. UINT64_MAX means that all bytes are valid, but may not be durable. */
+    uint64_t size;
+    /* An earlier attempt has failed, so the page cache may show bytes that are not on the disk. */
+    bool again;
 };
 
 /* The removals that new limits still call for, in this order (limits.c). */
 struct limit_work {
-    bool totals;     /* by max_msgs and max_bytes */
-    uint64_t excess; /* so many by the limit per subject, */
-    uint64_t at;     /* between these sequences */
+    bool totals;     /* max_msgs and max_bytes are still to be enforced. */
+    uint64_t excess; /* The number of messages that exceed the limit per subject. */
+    uint64_t at;     /* Those messages lie between `at` and `last`. */
     uint64_t last;
 };
 
@@ -281,13 +313,13 @@ enum { ABSENCE_BUCKETS = 32 };
 struct file_store {
     struct store base;
     struct store_host host;
-    char *dir;  /* the stream's folder */
-    char *msgs; /* its msgs folder */
+    char *dir;  /* The stream's directory. */
+    char *msgs; /* The stream's msgs directory. */
     char *name; /* NUL-terminated, name_len bytes */
     size_t name_len;
     struct store_limits limits;
     struct store_hooks hooks;
-    uint8_t *key_bytes; /* server key, previous key, info: copies */
+    uint8_t *key_bytes; /* The store's own copies of the server key, the previous key and the info. */
     struct store_keys keys;
     bool encrypted;
     struct crypt_key meta_key;
@@ -298,14 +330,15 @@ struct file_store {
     bool allow_schedules;
     bool is_copy;
 
-    struct block **blocks; /* rising index; the last one takes appends; never empty once open */
+    /* The blocks, by rising index. The last one takes the appends. An open store has at least one. */
+    struct block **blocks;
     size_t block_count;
     size_t block_cap;
-    /* Blocks that have left that list before they were written, by rising index (fs_retire_block). */
+    /* Blocks that have left `blocks` before they were written, by rising index (fs_retire_block). */
     struct block *dropped;
     size_t dropped_count;
-    struct subject_index *subjects; /* NULL: not tracked */
-    struct hash_key hash;           /* of the stream's name */
+    struct subject_index *subjects; /* NULL if the store does not track subjects. */
+    struct hash_key hash;           /* The checksum key, derived from the stream's name. */
 
     uint64_t msg_count;
     uint64_t byte_count;
@@ -315,91 +348,102 @@ struct file_store {
     int64_t last_ts;
     bool last_ts_set;
 
-    struct due_heap ttl; /* by when messages expire */
+    struct due_heap ttl; /* The messages with a TTL, by their time of expiry. */
     size_t ttl_sweep_at;
     struct store_work *works;
     struct store_work *gaps; /* what interrupted searches have ruled out (gaps.c) */
-    struct env_loop *loop;   /* whose pool reads; NULL: nobody does it for us */
-    struct fetch *fetches;   /* under way */
+    /* The loop whose pool runs the store's jobs. If it is NULL, all reads are synchronous. */
+    struct env_loop *loop;
+    struct fetch *fetches; /* The read jobs in flight. */
     bool may_ask;
-    struct block_job *jobs[BLOCK_JOB_KINDS]; /* each for one block, or NULL */
-    struct seqmap handed_up;                 /* expired messages that the owner was told of -> b: when */
-    struct seqset summary_files;             /* the numbers of the blocks for which one may exist */
+    struct block_job *jobs[BLOCK_JOB_KINDS]; /* For each kind, the store's job or NULL. */
+    /* The expired messages that were reported to the owner, by sequence. `b` is the time of the report. */
+    struct seqmap handed_up;
+    struct seqset summary_files; /* The numbers of the blocks that may have a summary file. */
     uint64_t summary_min;
-    size_t summaries_left; /* blocks whose summaries maintenance looks at without delay */
+    size_t summaries_left; /* The number of blocks whose summaries maintenance checks without delay. */
     struct lost_list lost;
     struct limit_work limit_work;
-    uint64_t listed_through;  /* how far the pass that fills the subjects' lists has come; UINT64_MAX: it has
-                                 ended */
-    uint64_t floor_due;       /* the last message removed from the front, if no floor records that yet */
-    bool from_index;          /* the state was read from index.db, and no floor was made due for that */
-    struct seqset unrecorded; /* removed by a subject's limit; their tombstones are not written yet */
-    int64_t opened_at;        /* a reload repeats the expiry that the opening did */
-    uint64_t age_from;        /* every message below it is exempt from max_age */
+    /* The last sequence that the pass of fs_learn_histories has read, or UINT64_MAX after its end. */
+    uint64_t listed_through;
+    uint64_t floor_due; /* the last message removed from the front, if no floor records that yet */
+    /* The state was read from index.db, and fs_suspect_front has not scheduled a floor for it yet. */
+    bool from_index;
+    /* The messages that a subject's limit has removed, and whose tombstones are not written yet. */
+    struct seqset unrecorded;
+    int64_t opened_at; /* The time of the opening. A reload repeats the expiry that the opening did. */
+    uint64_t age_from; /* Every message below this sequence is exempt from max_age. */
     struct repair_state repair;
     struct inventory inventory;
     struct inherited inherited;
 
     uint64_t backlog; /* bytes of records that are not durable yet */
-    uint64_t written; /* mark */
+    uint64_t written; /* The mark of the last change. */
     uint64_t counted; /* `written` at the last storage_count_requests */
     uint64_t durable;
     uint64_t durable_seq;
-    uint64_t committed;   /* as `durable`, which stays below the first of `erases` */
-    struct erase *erases; /* that are not complete, oldest first */
+    /* The mark up to which commits have completed. `durable` equals it, but stays below the mark of the first
+     * of `erases`. */
+    uint64_t committed;
+    struct erase *erases; /* The incomplete erases, oldest first. */
     struct commit commit;
     struct upkeep upkeep;
     struct notes *notes; /* notes.c; NULL: there are none */
-    /* Why store_keeps_up has refused. */
+    /* What the writer waits for after store_keeps_up has returned false. */
     enum { AWAITS_NOTHING, AWAITS_WATERMARK, AWAITS_KEY } writer;
     bool unlink_failed; /* an allocation failure kept a file off the list, so the next commit rolls back */
     bool unlinks_purge; /* the next unlinks are a purge of everything, and use the journal in any mode */
     bool unlinks_lead;  /* with a sync interval: no later record may be written before the unlinks */
-    bool journaled;     /* the storage's journal may hold bytes or names of its blocks */
-    uint64_t emptied_at[ABSENCE_BUCKETS]; /* marks of removals that left a subject empty, by its hash */
+    bool journaled;     /* The storage's journal may hold bytes or names of the store's blocks. */
+    /* The mark of the last removal that left a subject empty, indexed by the subject's hash. */
+    uint64_t emptied_at[ABSENCE_BUCKETS];
     uint64_t removed_many_at;
-    struct byte_buf removals;     /* that are not durable yet (absence.c) */
-    uint64_t unlogged_at;         /* the mark of the last one that found no room there */
-    struct meta_save *meta_save;  /* or NULL */
-    bool commit_wanted;           /* submit again when the job that is out is done */
-    struct later_unlink *unlinks; /* in order */
+    struct byte_buf removals;     /* The log of the removals that are not durable yet (absence.c). */
+    uint64_t unlogged_at;         /* The mark of the last removal that did not fit into `removals`. */
+    struct meta_save *meta_save;  /* The store_save_meta in progress, or NULL. */
+    bool commit_wanted;           /* Another commit is to be submitted when the job in flight has ended. */
+    struct later_unlink *unlinks; /* The files that wait to be unlinked, in order. */
     size_t unlink_count;
     size_t unlink_cap;
 
     enum store_rc (*reload)(struct file_store *); /* see fs_reload */
-    unsigned generation;                          /* of the blocks: counts reloads */
-    enum store_rc failed;                         /* why appends are refused; STORE_OK: they are not */
-    bool loaded;                /* ... but what is durable is loaded since: only the disk is missing */
-    bool partial;               /* a reload has not got as far as to describe all blocks */
+    /* The number of reloads. Each reload replaces all blocks. */
+    unsigned generation;
+    enum store_rc failed; /* The reason why appends are refused, or STORE_OK. */
+    /* Despite `failed`, the durable state has been loaded again, so only writes are impossible. */
+    bool loaded;
+    bool partial;               /* A reload has failed before it had loaded all blocks. */
     enum store_rc failure;      /* store_status.failure */
-    enum store_rc last_failure; /* the same, but never cleared */
+    enum store_rc last_failure; /* The latest value of `failure`. It is never cleared. */
     uint64_t unadmitted;        /* the bytes that store_has_room has refused last; 0 once they fit */
     size_t refused;             /* size of a record for which there was no space; 0: none */
-    unsigned failures;          /* counts those that were followed by a rollback */
+    unsigned failures;          /* The number of failed writes that caused a rollback. */
     bool meta_in_doubt;         /* a write of meta.inf has failed, and the journal may still hold it */
     bool closed;
-    bool hidden;           /* its folder has another name, and is being removed */
-    bool index_stale;      /* something changed since index.db was written */
-    bool lacks_marker;     /* doubt_mark has warned */
-    bool index_on_disk;    /* there may be an index.db */
-    bool ttl_counts_known; /* the blocks' `ttls` say which blocks need no look (index.db version 2 and later)
-                            */
-    bool quiet;            /* recovery: no hooks */
-    bool recount;          /* ... and it is to begin again, from the blocks alone */
-    bool over_limits;      /* there may be too much, because a removal has failed or has to wait */
+    bool hidden;        /* The store's directory was renamed, and is being removed. */
+    bool index_stale;   /* something changed since index.db was written */
+    bool lacks_marker;  /* doubt_mark has warned */
+    bool index_on_disk; /* there may be an index.db */
+    /* The blocks' `ttls` tell which blocks have no message with a TTL (index.db version 2 and later). */
+    bool ttl_counts_known;
+    bool quiet;       /* A recovery is running, so no hooks are called. */
+    bool recount;     /* The recovery is to begin again, from the blocks alone. */
+    bool over_limits; /* The store may exceed its limits, because a removal has failed or has to wait. */
     bool (*is_unfinished)(void *ctx, uint64_t last); /* see store_watch_tail; may be NULL */
     void *unfinished_ctx;
     int64_t index_due;
     int64_t sync_due;
-    size_t maintain_at;              /* block to look at next */
-    size_t maintain_left;            /* blocks to look at without delay: store_status.backlog */
-    size_t compact_at, compact_left; /* the same for the compactions while a compression is pending */
-    int64_t minor_at;                /* when a compaction of little use was last done */
+    size_t maintain_at; /* The position of the block that maintenance checks next. */
+    /* The number of blocks that maintenance checks without delay (store_status.backlog). */
+    size_t maintain_left;
+    /* Like maintain_at and maintain_left, for the compactions while a compression is pending. */
+    size_t compact_at, compact_left;
+    int64_t minor_at;      /* The time of the last minor compaction (block_compaction_is_minor). */
     bool reclaimed;        /* records were deleted from the disk since `tomb_bytes` were last reset */
-    uint64_t idle_mark;    /* `written` when it was last seen to change ... */
-    int64_t idle_since;    /* ... and when */
-    uint32_t next_number;  /* of a new block, at least */
-    struct cut_file *cuts; /* cut before anything is read again */
+    uint64_t idle_mark;    /* The value of `written` when it was last seen to change. */
+    int64_t idle_since;    /* The time at which `written` was last seen to change. */
+    uint32_t next_number;  /* The lowest number that a new block may get. */
+    struct cut_file *cuts; /* The files to truncate before anything is read again. */
     size_t cut_count;
     /* A rollback needs no allocation: `cuts` has room for each block that exists, and a reload that finds no
      * block lists `placeholder`. */
@@ -454,11 +498,11 @@ static inline bool block_is_live(const struct block *b, uint64_t seq)
 struct block_file {
     struct disk *disk;
     const char *path;
-    uint64_t limit;              /* so many bytes of it count */
-    const struct crypt_key *key; /* or NULL */
-    uint64_t size;               /* what it has: */
+    uint64_t limit;              /* Only so many bytes of the file are read. */
+    const struct crypt_key *key; /* NULL if the file is not encrypted. */
+    uint64_t size;               /* This field and the following ones are results of the read. */
     bool compressed;
-    struct envelope_piece *piece; /* malloc'ed */
+    struct envelope_piece *piece; /* The table of compressed pieces, which the caller frees. */
     size_t piece_count;
 };
 
@@ -472,7 +516,7 @@ static inline bool fs_names_by_journal(const struct file_store *fs)
 {
     return fs->sync == STORE_SYNC_ALWAYS;
 }
-/* An operation has changed the store. */
+/* Records that an operation has changed the store. */
 static inline void fs_changed(struct file_store *fs)
 {
     fs->written++;
@@ -484,7 +528,7 @@ static inline bool fs_is_busy(const struct file_store *fs)
     return fs->commit.out || fs->upkeep.out;
 }
 
-/* Returns true if the files that wait are unlinked by the upkeep, while the appends go on. */
+/* Returns true if the upkeep job unlinks the queued files, while the appends continue. */
 static inline bool fs_defers_unlinks(const struct file_store *fs)
 {
     return fs->sync == STORE_SYNC_INTERVAL && !fs->quiet && !fs->unlinks_lead;

@@ -6,11 +6,14 @@
 
 #include <assert.h>
 
-#define GARBAGE_MAX (UINT64_C(64) << 20) /* bytes of blocks beyond twice the size of the messages */
+/* Small blocks are left to jobs only while all blocks exceed twice the size of the messages by at most this
+ * many bytes. */
+#define GARBAGE_MAX (UINT64_C(64) << 20)
 
 /* ---- the job ---- */
 
-/* Also raises *last to the highest sequence of a record. */
+/* Returns true if the content is not empty and all its records are intact. Raises *last to the highest
+ * sequence of a record. */
 static bool is_intact(struct byte_buf *plain, const struct hash_key *hash, uint64_t *last)
 {
     struct record r;
@@ -94,7 +97,7 @@ static void run_first(struct block_job **queue)
     bool can_wait = j->ops->kind == BLOCK_JOB_COMPRESS;
     const struct env_job job = {
         .work = work, .done = on_done, .ctx = j, .waits = can_wait, .yields = can_wait, .disk = !can_wait};
-    j->rc = STORE_IO; /* until the job has run */
+    j->rc = STORE_IO; /* This result stays if the job never runs. */
     if (env_job(j->fs->loop, &job) == 0)
         j->state = BLOCK_JOB_RUNNING;
 }
@@ -179,7 +182,8 @@ enum store_rc block_job_start(struct block *b, const struct block_job_ops *ops)
     return STORE_OK;
 }
 
-/* The same keystream must not cover two contents. The owner converts a block under another configuration. */
+/* Makes a new key for the staged file, because one keystream must not cover two contents. Returns false for a
+ * block that was written under another configuration, which the owner converts itself. */
 static bool make_new_key(struct block_job *j)
 {
     char context[512];
@@ -271,7 +275,7 @@ static enum store_rc settle(struct block_job *j)
     if (rc != STORE_OK || j->block == NULL || fs->upkeep.out || fs->commit.block == j->block)
         return rc;
     announce_swap(j); /* The commit may have found nothing to sync. */
-    rc = fs->unlink_count == 0 ? inventory_release(fs) : STORE_OK; /* Those unlinks come first. */
+    rc = fs->unlink_count == 0 ? inventory_release(fs) : STORE_OK; /* The queued unlinks must come first. */
     if (rc != STORE_OK || fs->upkeep.out)
         return rc;
     if (!is_replaceable(j) || block_job_can_swap(j))
@@ -281,7 +285,7 @@ static enum store_rc settle(struct block_job *j)
     return STORE_OK;
 }
 
-/* Lets the inventory claim the size of a block again whose job has ended without replacing it. */
+/* Lets the inventory claim a block's size again if the block's job has ended without replacing the file. */
 static void restore_claims(struct file_store *fs)
 {
     for (size_t i = 0; i < fs->block_count; i++) {

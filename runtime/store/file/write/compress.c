@@ -2,7 +2,7 @@
 #include "store/file/write/write.h"
 
 struct compression {
-    struct block_job job;   /* first; job.learned gets the places and the plain size */
+    struct block_job job;   /* It must be the first member. job.learned gets the places and the plain size. */
     struct byte_buf sealed; /* the new content, not encrypted; empty if the file is compressed already */
 };
 
@@ -35,13 +35,13 @@ static enum store_rc apply(struct block_job *j)
         return STORE_OK;
     }
     enum store_rc rc = block_job_can_swap(j) ? STORE_OK : fs_prepare_rewrite(j->fs);
-    struct block *b = j->block; /* a reload after a failure has freed it */
+    struct block *b = j->block; /* NULL if a reload after a failure has freed the block. */
     if (rc != STORE_OK || b == NULL)
         return rc;
     if (j->rc != STORE_OK || j->learned.raw != b->raw)
         return block_compress(b); /* reads the block again, and repairs or reports the damage */
     bool swaps = block_job_can_swap(j);
-    j->block = NULL; /* this rewrite is no reason for another round */
+    j->block = NULL; /* This job's own rewrite must not make it run again. */
     if (swaps)
         return block_swap_compressed(b, j, compression_of(j)->sealed.len, &j->learned.places);
     return block_take_compressed(b, &compression_of(j)->sealed, &j->learned.places);

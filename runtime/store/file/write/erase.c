@@ -14,11 +14,13 @@
 #include "store/file/write/write.h"
 #include "store/storage_edit.h"
 
-#define ERASE_COST (16u << 10) /* counts toward the store's backlog, which bounds the queue */
+/* The bytes that each erase adds to the store's backlog, which bounds the queue. */
+#define ERASE_COST (16u << 10)
 
 struct erase {
     struct erase *next;
-    struct block *block; /* stays in the list, and is not rewritten */
+    /* Until the erase is complete, the block stays in the store's list and is not rewritten. */
+    struct block *block;
     uint64_t mark, seq, at;
     enum { ERASE_JOURNALED, ERASE_SETTLED, ERASE_OVERWRITTEN } state;
     size_t size;
@@ -39,8 +41,8 @@ static enum store_rc scramble(struct block *b, uint8_t *record, size_t size)
 
 /* ---- the steps ---- */
 
-/* An image with unwritten records has to stay, and its offsets must lead to message records. So it gets a
- * message of the same size with the random content. */
+/* Removes the erased message from the cache. An image with unwritten records has to stay, and its offsets
+ * must lead to message records. So it gets a message of the same size with the random content. */
 static void drop_cached(const struct erase *e)
 {
     struct block *b = e->block;
@@ -65,7 +67,8 @@ static enum store_rc overwrite(struct erase *e)
     if (removed != STORE_OK)
         return removed;
     draft_drop(b);
-    b->new_name |= b->raw >= b->fs->summary_min; /* This or an earlier unlink has to become durable. */
+    /* The unlink of the summary, now or earlier, has to become durable. */
+    b->new_name |= b->raw >= b->fs->summary_min;
     block_path(b, ".blk", path);
     b->needs_sync = true;
     e->state = ERASE_OVERWRITTEN;

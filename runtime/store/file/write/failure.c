@@ -1,4 +1,4 @@
-/* Whether the store can write, for health checks.
+/* Tracks whether the store can write, for health checks.
  *
  * A failure stays on record until a write succeeds. A server that reports itself unhealthy may get no more
  * publishes, so maintenance also probes the disk. */

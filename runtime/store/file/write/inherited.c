@@ -61,7 +61,7 @@ static bool are_equal(const struct removed_list *a, const struct removed_list *b
     return slice_eq(buf_view(&a->ranges), buf_view(&b->ranges));
 }
 
-/* Takes over `l`. */
+/* Replaces the list by `l`, takes ownership of its memory, and leaves `l` empty. */
 static void replace_list(struct inherited *h, struct removed_list *l)
 {
     removed_list_free(&h->list);
@@ -180,8 +180,8 @@ void inherited_accept(struct file_store *fs)
 
 /* ---- recovery ---- */
 
-/* Sets *same unless the blocks have used a sequence of the offer again. The newest message that index.db can
- * know would then be later than its last one. */
+/* Sets *same unless the blocks have reused a sequence that index.db covers. In that case their newest message
+ * up to index.db's last sequence is later than index.db's last time. */
 static enum store_rc has_same_history(struct file_store *fs, bool *same)
 {
     const struct inherited *h = &fs->inherited;

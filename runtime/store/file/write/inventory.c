@@ -5,7 +5,8 @@
 
 #include <assert.h>
 
-#define APPENDED_MIN 4000u /* bytes of later frames that any file may have before it is replaced */
+/* The bytes of appended frames that any blocks.db may have before it is replaced. */
+#define APPENDED_MIN 4000u
 /* The listed size of a full block that a job replaces. Both files are larger, so a start reads the block, and
  * verifies that it reaches the listed last sequence. */
 #define SIZE_DURING_SWAP 1u
@@ -17,13 +18,14 @@ static bool is_for_swap(const struct listed_block *e)
     return e->sealed && e->size == SIZE_DURING_SWAP;
 }
 
-/* Returns true if the claim holds for any file that reaches that sequence. */
+/* Returns true if the entry is valid for any file of the block that reaches the sequence `last`. */
 static bool survives_swap(const struct listed_block *e, uint64_t last)
 {
     return e == NULL || e->size == 0 || (is_for_swap(e) && e->last <= last);
 }
 
-/* With a sync interval the upkeep clears needs_sync when it submits the fsync, so its job must not be out. */
+/* With a sync interval the upkeep clears needs_sync when it submits the fsync, so its job must not be in
+ * flight. */
 static bool bytes_are_durable(const struct block *b)
 {
     return !b->new_name && (b->fs->sync == STORE_SYNC_ALWAYS || !b->needs_sync);
@@ -65,8 +67,8 @@ static bool find_awaiting_unlink(const struct file_store *fs, struct seqset *num
     return true;
 }
 
-/* Unless it `releases`, a block that awaits its unlink keeps its entry, because a crash can still bring its
- * messages back. */
+/* Builds the new list of blocks. Unless `releases` is set, a block that awaits its unlink keeps its entry,
+ * because a crash can still bring its messages back. */
 static bool list_blocks(const struct file_store *fs, const struct block *named, bool releases,
                         struct block_list *out)
 {
@@ -113,7 +115,8 @@ static void replace_list(struct inventory *v, struct block_list list)
     v->listed = list;
 }
 
-/* A write could keep a purge from freeing a full disk. */
+/* Returns true if blocks.db may be written now. On a full disk, a write could keep a purge from freeing
+ * space. */
 static bool may_write(const struct file_store *fs)
 {
     return fs->sync != STORE_SYNC_NEVER && fs->inventory.state != INVENTORY_FAILED &&
@@ -311,8 +314,9 @@ enum store_rc inventory_release(struct file_store *fs)
     return fs->upkeep.out ? STORE_OK : inventory_withdraw(fs);
 }
 
-/* A full block must not grow either. After a crash, a start would take the larger file for a copy from before
- * a compaction, and skip the journal's later messages (store/journal_fit_blocks.c). */
+/* Returns true if blocks.db would contradict a new file of this size. A full block must not grow either:
+ * after a crash, a start would take the larger file for a copy from before a compaction, and skip the
+ * journal's later messages (store/journal_fit_blocks.c). */
 static bool contradicts_size(const struct block *b, uint64_t size)
 {
     const struct inventory *v = &b->fs->inventory;
@@ -341,8 +345,8 @@ enum store_rc inventory_release_for_swap(const struct block *b, uint64_t last)
     return allows_swap(b, last) ? STORE_OK : inventory_withdraw(b->fs);
 }
 
-/* A recovery shortens a block that it has not loaded yet only to cut out damage. The claim then stays in the
- * file until the loss takes its place there. */
+/* A recovery shortens a block that it has not loaded yet only to cut out damage. blocks.db then keeps the old
+ * entry until it is rewritten with the loss. */
 enum store_rc inventory_release_now(const struct block *b, uint64_t size)
 {
     struct file_store *fs = b->fs;

@@ -1,4 +1,4 @@
-/* The files notes.N (store/notes.h). Each is a row of frames, whose checksums are chained.
+/* The files notes.N (store/notes.h). Each is a sequence of frames, whose checksums are chained.
  *
  * Every edit writes in place, so the storage can repeat one that the shard has already made, as it does with
  * a sync interval. An edit at offset 0 would replace the file, so the frames begin at FIRST_FRAME. */
@@ -14,27 +14,31 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define VERSION      1
-#define FIRST_FRAME  8
-#define FRAME_EXTRA  (sizeof(uint32_t) + STORE_SUM_SIZE)
-#define FILES_MAX    16           /* that a start considers; crashes can leave more than two */
-#define READ_AHEAD   (256u << 10) /* bytes */
-#define UNSYNCED_MAX (256u << 10) /* bytes that a sync interval keeps in memory */
-#define DEFER_FROM   (16u << 10)  /* bytes of a commit; the journal is faster for a smaller one */
-#define KEY_CONTEXT  SLICE_LIT(".notes")
+#define VERSION     1
+#define FIRST_FRAME 8
+#define FRAME_EXTRA (sizeof(uint32_t) + STORE_SUM_SIZE)
+/* The most files that a start considers. Crashes can leave more than two. */
+#define FILES_MAX  16
+#define READ_AHEAD (256u << 10) /* bytes */
+/* With a sync interval, the most bytes of frames that stay in memory before a sync. */
+#define UNSYNCED_MAX (256u << 10)
+/* A commit of at least this many bytes leaves deferrable notes out. For a smaller one the journal is
+ * faster. */
+#define DEFER_FROM  (16u << 10)
+#define KEY_CONTEXT SLICE_LIT(".notes")
 
 struct notes {
     enum notes_state state;
-    uint64_t number;            /* of the newest file */
+    uint64_t number;            /* The number of the newest file. */
     uint64_t oldest;            /* no file has a lower number */
     uint64_t needed;            /* the files below this number are obsolete */
-    uint64_t size, sum;         /* after the newest file's last frame */
-    uint64_t previous_size;     /* of the file that the newest one continues */
-    struct crypt_key key;       /* of the newest file, in an encrypted store */
+    uint64_t size, sum;         /* The newest file's size and chained checksum after its last frame. */
+    uint64_t previous_size;     /* The size of the file that the newest one continues. */
+    struct crypt_key key;       /* The key of the newest file, in an encrypted store. */
     struct byte_buf waiting;    /* notes that are in no frame yet */
-    struct byte_buf frames;     /* the end of the newest file, which is in no edit yet */
+    struct byte_buf frames;     /* The newest file's last frames, which are in no edit yet. */
     size_t written;             /* with a sync interval: the bytes of `frames` that are in the file */
-    struct storage_edits edits; /* for the next commit */
+    struct storage_edits edits; /* The edits for the next commit. */
     /* `number` and `oldest` as of the last commit that has succeeded. Failed commits reuse the next number.
      */
     uint64_t safe_number, safe_oldest;
@@ -44,7 +48,7 @@ struct notes {
     enum {
         LAG_NONE,
         LAG_WAITING, /* a commit has left notes out, or has lost such notes */
-        LAG_TAKEN,   /* the commit that is out has them */
+        LAG_TAKEN,   /* The commit in flight has the notes that were left out. */
     } lag;
     int64_t caught_up_s;
 };
@@ -122,7 +126,8 @@ static void remove_obsolete(struct file_store *fs)
     }
 }
 
-/* The edits of a job are atomic, so the obsolete files go together with the checkpoint's arrival. */
+/* The edits of a job are atomic, so the obsolete files are removed together with the write of the
+ * checkpoint. */
 static void frames_to_edits(struct file_store *fs)
 {
     struct notes *n = fs->notes;
@@ -251,7 +256,8 @@ void notes_committed(struct file_store *fs, bool succeeded)
     notes_sync_later(fs);
     drop_unwritten(n);
     n->oldest = n->safe_oldest;
-    /* A journal entry of the failed commit can outlive it, so a number is reused only if none removes it. */
+    /* A journal entry of the failed commit can outlive it, so a file number is reused only if no such entry
+     * can remove that file. */
     if (n->number == n->safe_number + 1)
         n->number--;
 }
@@ -266,7 +272,8 @@ struct notes_status store_notes_status(struct store *s)
     return (struct notes_status){n->state, n->size + n->waiting.len, n->previous_size, n->lag != LAG_NONE};
 }
 
-/* The salt keeps the frames of an earlier file with this number from fitting. */
+/* Builds the first frame of a new file. Its salt keeps leftover frames of an earlier file with this number
+ * from verifying. */
 static bool make_head(struct file_store *fs, bool continues, struct byte_buf *head)
 {
     struct notes *n = fs->notes;
@@ -390,7 +397,7 @@ void store_notes_remove(struct store *s)
 struct reader {
     struct disk_file *file;
     uint64_t file_size;
-    uint64_t at, sum;       /* after the last intact frame */
+    uint64_t at, sum;       /* The offset and the chained checksum after the last intact frame. */
     struct byte_buf window; /* the bytes of the file from `window_at` on */
     uint64_t window_at;
     bool continues, sealed;
@@ -567,7 +574,7 @@ enum store_rc store_notes_read(struct store *s, store_notes_fn fn, void *ctx)
     return rc == STORE_EOF ? STORE_OK : rc;
 }
 
-/* ---- another account ---- */
+/* ---- resealing for another account ---- */
 
 /* Returns the length of the frame at `at` without its checksum, or 0 if it is not intact. Advances `sum`. */
 static size_t intact_frame(const struct byte_buf *file, size_t at, uint64_t *sum)
@@ -583,7 +590,8 @@ static size_t intact_frame(const struct byte_buf *file, size_t at, uint64_t *sum
 static enum store_rc reseal_file(struct disk *disk, const char *dir, const char *path,
                                  const struct store_keys *keys, slice account)
 {
-    enum { KEY_AT = sizeof(uint32_t) + 2 + 8 }; /* in the first frame; see make_head */
+    /* The offset of the sealed key in the first frame. See make_head. */
+    enum { KEY_AT = sizeof(uint32_t) + 2 + 8 };
     struct byte_buf file = {0};
     struct crypt_key key;
     uint64_t sum = 0, new_sum = 0;

@@ -3,8 +3,10 @@
 
 #include <errno.h>
 
-#define TAIL_MOST        ((size_t)1 << 20) /* of the last block in memory, when all of it is written */
-#define TAIL_ROOM        (4 * TAIL_MOST) /* of its image, which then need not grow for the writes in flight */
+/* Once the last block's image has this many bytes and all are durable, a new image replaces it. */
+#define TAIL_MOST ((size_t)1 << 20)
+/* The capacity of that new image, which then need not grow while writes are in flight. */
+#define TAIL_ROOM        (4 * TAIL_MOST)
 #define BUSY_PART        16 /* A stream that fills this part of its first block will likely fill it all. */
 #define BUSY_SMALL_BLOCK (UINT64_C(1024) * 1024)
 #define RESERVE_FIRST    (UINT64_C(16) * 1024)
@@ -20,8 +22,8 @@ static uint64_t block_limit(const struct file_store *fs)
     return fs->commit.out || b->handed < b->raw ? BUSY_SMALL_BLOCK : fs->block_size;
 }
 
-/* Space on the disk for the block up to `need` bytes, taken ahead in growing steps, so that a full disk
- * refuses a message before anything has happened to it. */
+/* Reserves disk space for the block up to `need` bytes. It reserves ahead in growing steps, so that a full
+ * disk refuses a message before the append has changed anything. */
 static enum store_rc reserve(struct block *b, uint64_t need)
 {
     if (need <= b->reserved)
@@ -38,7 +40,8 @@ static enum store_rc reserve(struct block *b, uint64_t need)
         want = need;
         rc = storage_file_reserve(b->file, want);
     }
-    /* The file system lacks the call, or a filter refuses it. The writes report any real error. */
+    /* The file system cannot reserve space, or a system call filter refuses it. The writes report any real
+     * error. */
     if (rc == -EOPNOTSUPP || rc == -ENOSYS || rc == -EINVAL || rc == -EPERM || rc == -EACCES) {
         want = UINT64_MAX;
         rc = 0;
@@ -48,7 +51,7 @@ static enum store_rc reserve(struct block *b, uint64_t need)
     return files_rc(rc);
 }
 
-/* A key for a new block, on disk before the block is. */
+/* Makes the key of a new block, and writes it durably before the block's file exists. */
 static enum store_rc write_new_key(struct block *b)
 {
     BLOCKING_EXEMPT(SYNC_FOR_REWRITE);
@@ -76,7 +79,7 @@ static enum store_rc open_for_writing(struct block *b)
 
 enum store_rc fs_new_block(struct file_store *fs)
 {
-    /* Never the number of a file that is still to be unlinked. */
+    /* next_number keeps a new block from reusing the number of a file that is still to be unlinked. */
     uint32_t index = fs->block_count > 0 ? last_block(fs)->index + 1 : 1;
     if (index != 0 && index < fs->next_number)
         index = fs->next_number;
@@ -100,7 +103,8 @@ enum store_rc fs_new_block(struct file_store *fs)
     return rc;
 }
 
-/* What is written can be read again: a small image stays in the processor's cache. */
+/* Frees the last block's image if it is large and durable, because a small image stays in the processor's
+ * cache and the bytes can be read again. Returns the capacity for a new image that takes `n` bytes. */
 static size_t begin_tail(struct store_cache *c, struct block *b, size_t n)
 {
     if (b->image == NULL || b->image->len < TAIL_MOST || b->durable != b->raw)
@@ -121,7 +125,8 @@ static enum store_rc make_room(struct file_store *fs, size_t n, struct block **o
         if (b->image != NULL && b->image->buf->cap >= TAIL_ROOM && n < TAIL_ROOM &&
             cache_affords(fs->host.cache, TAIL_ROOM))
             room = TAIL_ROOM;
-        /* A compaction would discard the draft, and the next block is likely to fare as this one has. */
+        /* A draft is begun only if the sealed block has kept most of its messages. Otherwise the next block
+         * is likely to be compacted, which discards the draft. */
         bool keeps_messages = b->msgs > 0 && (b->deleted.count == 0 || b->bytes >= b->raw / 2);
         b = last_block(fs);
         if (keeps_messages)
@@ -129,7 +134,8 @@ static enum store_rc make_room(struct file_store *fs, size_t n, struct block **o
     } else if (b->raw < fs->block_size / BUSY_PART && b->raw + n >= fs->block_size / BUSY_PART) {
         draft_begin_late(b);
     }
-    if (fs->encrypted && (b->msgs > 0 || b->raw > fs->block_size / 2)) /* A purge needs one, too. */
+    /* A purge begins a new block too, and so needs a key. */
+    if (fs->encrypted && (b->msgs > 0 || b->raw > fs->block_size / 2))
         upkeep_prepare_key(fs);
     enum store_rc rc = open_for_writing(b);
     if (rc == STORE_OK)

@@ -5,7 +5,8 @@
 
 #include <errno.h>
 
-/* A missing file is reported elsewhere. On a full disk an fsync has to do. */
+/* Replaces the block's file by a copy. A missing file is reported elsewhere. On a full disk the copy is
+ * skipped, and a plain fsync must suffice. */
 static enum store_rc renew(struct file_store *fs, uint32_t block)
 {
     enum store_rc rc = fs_renew_block(fs, block, UINT64_MAX);

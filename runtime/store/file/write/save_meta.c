@@ -1,9 +1,10 @@
-/* Writes meta.inf after the records that precede it, beside the appends if the owner cannot wait. */
+/* Writes meta.inf after the records that precede it. If the owner cannot wait, a job does so while the
+ * appends continue. */
 #include "store/file/write/write.h"
 #include "store/meta_file.h"
 
 struct meta_save {
-    struct storage_job job; /* first */
+    struct storage_job job; /* It must be the first member. */
     struct file_store *fs;
     enum { SAVE_WAITING, SAVE_SUBMITTED, SAVE_DONE } state;
     uint64_t mark; /* the changes that must be synced first */
@@ -62,14 +63,15 @@ enum store_rc fs_save_meta(struct file_store *fs, slice meta)
 {
     const struct meta_save *m = fs->meta_save;
     if (m == NULL) {
-        enum store_rc rc = fs_record_removals(fs); /* The new limits would not repeat them. */
+        /* A recovery under the new limits would not repeat the unrecorded removals. */
+        enum store_rc rc = fs_record_removals(fs);
         return rc != STORE_OK ? rc : fs_is_async(fs) ? begin(fs, meta) : fs_write_meta(fs, meta);
     }
     if (m->state == SAVE_SUBMITTED || (m->state == SAVE_WAITING && m->generation == fs->generation))
         return STORE_AGAIN;
     enum store_rc rc = m->state == SAVE_DONE ? files_rc(m->job.rc) : fs_rollback_cause(fs);
     fs_abandon_meta(fs);
-    (void)fs_settle_meta(fs); /* Maintenance tries again. */
+    (void)fs_settle_meta(fs); /* If this fails, maintenance tries again. */
     return rc;
 }
 
@@ -97,6 +99,6 @@ enum store_rc fs_write_meta(struct file_store *fs, slice meta)
     fs_add_meta(fs, &edits, meta);
     rc = fs_edit(fs, &edits);
     fs->meta_in_doubt = rc != STORE_OK; /* A success has replaced any document that was in doubt. */
-    (void)fs_settle_meta(fs);           /* Maintenance tries again. */
+    (void)fs_settle_meta(fs);           /* If this fails, maintenance tries again. */
     return rc;
 }

@@ -12,7 +12,9 @@
 enum {
     CHARGE_EVERY = 64 << 10, /* bytes of records after which a draft's memory is counted again */
     FILES_A_STEP = 8,
-    PAGES_MIN = 16, /* that would fill a block; it gives the small blocks of tests several pages */
+    /* The page size is at most 1/PAGES_MIN of the block size, so that the small blocks of tests get several
+     * pages. */
+    PAGES_MIN = 16,
 };
 
 /* ---- drafts ---- */
@@ -104,10 +106,10 @@ void draft_begin_late(struct block *b)
 /* ---- the job ---- */
 
 struct summary_job {
-    struct block_job job; /* first */
+    struct block_job job; /* It must be the first member. */
     struct summary_file file;
     struct summary_builder *builder; /* NULL: the job has to read the block */
-    uint64_t size;                   /* of the file that the builder describes */
+    uint64_t size;                   /* The size of the block file that the builder describes. */
     uint64_t seed;
     uint8_t salt[SUMMARY_SALT_SIZE];
     size_t page_size;
@@ -195,7 +197,8 @@ static enum store_rc work(struct block_job *j)
     return rc;
 }
 
-/* The journal counts, because a start replays it first. */
+/* Returns true if the block's bytes are durable. Bytes in the journal count, because a start replays it
+ * first. */
 static bool is_durable(const struct block *b)
 {
     const struct file_store *fs = b->fs;
@@ -225,7 +228,7 @@ static enum store_rc save(struct summary_job *s, struct block *b)
     return rc;
 }
 
-/* The store works without the summary. */
+/* Logs a failure to save the summary. The store works without it. */
 static void note_failure(struct block *b, enum store_rc rc)
 {
     fs_log(b->fs, 0, "Block %u: its summary could not be saved: %s", b->index, files_rc_text(rc));
@@ -244,8 +247,8 @@ static enum store_rc apply(struct block_job *j)
     struct image *m;
     if (rc != STORE_OK)
         note_failure(b, rc);
-    if (j->rc ==
-        STORE_CORRUPT) /* This read repairs or reports the damage. The next try repeats one that fails. */
+    /* This read repairs or reports the damage. If it fails, the next attempt repeats it. */
+    if (j->rc == STORE_CORRUPT)
         (void)block_load(b, &m);
     return STORE_OK;
 }
@@ -278,7 +281,7 @@ static void start(struct block *b)
                                              .work = work,
                                              .apply = apply,
                                              .free = free_result};
-    block_close_file(b); /* That changes the file's mtime. */
+    block_close_file(b); /* Closing may change the file's mtime, which the summary records. */
     enum store_rc rc =
         storage_is_scarce(storage_of(b->fs->host.port)) ? STORE_NO_SPACE : block_job_start(b, &ops);
     if (rc != STORE_OK)
@@ -296,8 +299,9 @@ static void write_mark(struct block *b)
         s->is_marked = true;
 }
 
-/* A start reads and copies each block of which the journal has any bytes. The storage has usually synced the
- * block by the time that its successor is sealed, so this costs little more than the void entry. */
+/* Makes an old block independent of the journal, because a start reads and copies each block of which the
+ * journal has any bytes. The storage has usually synced the block by the time that its successor is sealed,
+ * so this costs little more than the void entry. */
 static void leave_journal(struct block *b)
 {
     struct file_store *fs = b->fs;
@@ -306,7 +310,8 @@ static void leave_journal(struct block *b)
         (void)upkeep_settle_block(b); /* Nothing depends on it, and the next round tries again. */
 }
 
-/* Returns how much of a step the block has taken. */
+/* Validates, marks or starts the block's summary as needed. Returns how much of a step's budget that has
+ * used. */
 static size_t care_for(struct block *b)
 {
     bool opens = block_summary_is_unread(b);
@@ -329,7 +334,7 @@ static size_t care_for(struct block *b)
 /* Goes from the newest block to the oldest, because drafts hold memory. */
 void fs_maintain_summaries(struct file_store *fs)
 {
-    (void)block_job_continue(fs, BLOCK_JOB_SUMMARY); /* `apply` handles its own failures. */
+    (void)block_job_continue(fs, BLOCK_JOB_SUMMARY); /* The job's apply callback handles its own failures. */
     if (fs->jobs[BLOCK_JOB_SUMMARY] != NULL)
         return;
     size_t left = fs->summaries_left == 0 || fs->summaries_left > fs->block_count ? fs->block_count

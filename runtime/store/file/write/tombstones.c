@@ -1,6 +1,6 @@
 /* How removals are recorded, and for how long.
  *
- * A tombstone removes one sequence. A floor is a tombstone with a special timestamp (fs_private.h), and
+ * A tombstone removes one sequence. A floor is a tombstone with a special timestamp (state/types.h), and
  * removes all sequences up to its own. The Go server reads it as an ordinary tombstone.
  *
  * Invariant: the blocks, read in order up to any record, with the limits enforced on the result, give a state
@@ -45,7 +45,7 @@ enum store_rc fs_tombstone(struct file_store *fs, uint64_t seq, int64_t ts)
     return rc == STORE_OK ? fs_put_tombstone(fs, seq, is_floor_time(ts) ? RECORD_TIME_NONE : ts) : rc;
 }
 
-/* ---- which are needed ---- */
+/* ---- the tombstones that are still needed ---- */
 
 bool tombstones_collect(slice plain, struct seqset *all)
 {
@@ -62,7 +62,7 @@ bool tombstones_collect(slice plain, struct seqset *all)
     return true;
 }
 
-/* Adds those of `all` for which the block's file may hold a message record. */
+/* Adds to `needed` the sequences of `all` for which the block's file may hold a message record. */
 static bool add_held(const struct block *b, const struct seqset *all, struct seqset *needed)
 {
     uint64_t highest = b->msgs > 0 ? b->last : b->tombs_known ? b->top : UINT64_MAX;
@@ -126,14 +126,17 @@ enum store_rc fs_carry_records(struct block *b, slice records, uint64_t most)
     if (b->tomb_bytes > most)
         return STORE_OK;
     fs->unlinks_lead |= fs->index_on_disk;
-    fs_drop_index(fs); /* a copy of the record that it names as the last would make it look current */
+    /* A copy of the record that index.db names as the last would make that file look current. */
+    fs_drop_index(fs);
     for (size_t at = 0; rc == STORE_OK && at < records.len &&
                         record_peek(records.ptr + at, records.len - at, &r) == RECORD_GOOD;
          at += r.size)
         rc = r.kind == RECORD_TOMBSTONE ? fs_put_tombstone(fs, r.seq, r.ts) : STORE_OK;
     if (rc != STORE_OK)
         return rc;
-    if (fs->unlink_count > 0) /* those left behind may be for these files */
+    /* The tombstones that were not copied may refer to the files that await their unlink, so those must go
+     * first. */
+    if (fs->unlink_count > 0)
         fs_unlink_path_later(fs, NULL);
     b->tomb_max = b->tomb_bytes = 0;
     return STORE_OK;
@@ -153,7 +156,7 @@ enum store_rc fs_carry_tombstones(struct block *b, uint64_t most)
     return rc;
 }
 
-/* What the block's records tell is known: of a block that was never read it is found by reading it. */
+/* Reads the block if its tombstones are not known yet. */
 enum store_rc block_know_tombstones(struct block *b)
 {
     struct image *m;
@@ -162,7 +165,7 @@ enum store_rc block_know_tombstones(struct block *b)
         rc = block_learn(b);
     if (b->tombs_known || files_trouble(rc))
         return rc;
-    rc = block_load(b, &m); /* around damage */
+    rc = block_load(b, &m); /* block_load skips the damaged records. */
     if (rc == STORE_OK)
         tombstones_learn(b, slice_make(m->buf->bytes, m->len));
     return rc;

@@ -1,9 +1,9 @@
 /* The fsyncs for which no reply waits: those of the sync interval, of index.db, and with a sync interval
  * those before an unlink. They run as a job of their own on the bulk thread, and the store goes on appending.
  *
- * With a sync interval a block is unlinked after later records were written. That is safe because a record
- * tells of each of its removals, so a crash that leaves the file brings no message back. Where that is not
- * so (block.unrecorded), `unlinks_lead` is set, and commit.c unlinks before it writes anything later. */
+ * With a sync interval a block is unlinked after later records were written. That is safe because each of its
+ * removals has a record, so a crash that leaves the file brings no message back. Where that is not so
+ * (block.unrecorded), `unlinks_lead` is set, and commit.c unlinks before it writes anything later. */
 #include "store/file/write/write.h"
 
 #include "base/container_of.h"
@@ -66,7 +66,7 @@ static int write_index(struct storage_job *job)
 {
     struct file_store *fs = store_of(job);
     struct upkeep *u = &fs->upkeep;
-    /* A start that finds a current index.db takes the names of its blocks for durable. */
+    /* A start that finds a current index.db assumes that the names of its blocks are durable. */
     int rc = job->new_names != NULL ? disk_sync_dir(fs->host.disk, fs->msgs) : 0;
     if (rc < 0)
         return rc;
@@ -95,7 +95,7 @@ static void note_names_synced(struct file_store *fs)
         fs->blocks[i]->new_name &= fs->blocks[i]->index > fs->upkeep.named;
 }
 
-/* A block whose fsync has not succeeded needs one again. */
+/* Ends the upkeep job, and frees what it holds. Unless `synced`, its blocks need an fsync again. */
 static void release(struct file_store *fs, bool synced, int rc)
 {
     struct upkeep *u = &fs->upkeep;
@@ -126,7 +126,7 @@ static void release(struct file_store *fs, bool synced, int rc)
     if (synced && u->syncing != 0)
         u->synced = u->syncing;
     if (synced && u->syncing != 0 && fs_is_async(fs))
-        fs->hooks.ready(fs->hooks.ctx); /* for store_is_synced */
+        fs->hooks.ready(fs->hooks.ctx); /* The result of store_is_synced may have changed. */
     u->syncing = 0;
     fs->inventory.due |= synced;
     u->out = false;
@@ -158,7 +158,8 @@ void upkeep_detach(struct file_store *fs)
     storage_detach(fs->host.port, &fs->upkeep.job);
 }
 
-/* A missing file is damage, which is reported elsewhere. */
+/* Adds the block's file to those that the job syncs. A missing file is damage, which is reported
+ * elsewhere. */
 static enum store_rc add_block(struct file_store *fs, struct block *b)
 {
     struct upkeep *u = &fs->upkeep;
@@ -185,7 +186,8 @@ static enum store_rc reserve_blocks(struct upkeep *u, size_t count)
     return u->writes != NULL && u->blocks != NULL ? STORE_OK : STORE_NO_MEMORY;
 }
 
-/* An unlink needs the last block, and the older ones that may hold tombstones. */
+/* Adds the blocks that need an fsync to the job. Without `all`, it adds only those that an unlink relies on:
+ * the last block, and the older ones that may hold tombstones or the last sequence. */
 static enum store_rc add_blocks(struct file_store *fs, bool all)
 {
     enum store_rc rc = reserve_blocks(&fs->upkeep, fs->block_count);
@@ -263,7 +265,7 @@ void upkeep_sync_name(struct block *b, slice key_file)
     storage_submit(b->fs->host.port, &u->job);
 }
 
-/* Maintenance takes the next step for a block with a summary. */
+/* Afterwards, maintenance takes the next step for the blocks that have a summary. */
 static void on_settled(struct storage_job *job, int rc)
 {
     struct file_store *fs = store_of(job);
@@ -321,7 +323,8 @@ static void on_spare_written(struct storage_job *job, int rc)
     struct file_store *fs = store_of(job);
     fs->upkeep.out = false;
     fs->upkeep.spare.is_durable = rc == 0;
-    if (fs->upkeep.spare.number <= last_block(fs)->index) /* The block could not wait for it. */
+    /* The block was created meanwhile, with another key. */
+    if (fs->upkeep.spare.number <= last_block(fs)->index)
         upkeep_drop_key(fs);
     fs_resume(fs);
 }

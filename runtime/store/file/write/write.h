@@ -29,7 +29,7 @@
 
 /* ---- records.c ---- */
 
-/* The last block has grown by a record of `seq` that was put into its image. */
+/* Accounts for a record of `n` bytes and sequence `seq` that was put into the last block's image. */
 static inline void block_grow(struct block *b, size_t n, uint64_t seq)
 {
     b->top = seq > b->top ? seq : b->top;
@@ -38,13 +38,14 @@ static inline void block_grow(struct block *b, size_t n, uint64_t seq)
     b->fs->backlog += n;
 }
 
-/* Where the next record of the last block goes. */
+/* Returns the address at which the last block's next record goes. */
 static inline uint8_t *block_tail(const struct block *b)
 {
     return b->image->buf->bytes + b->image->len;
 }
 
-/* A block at the end that has room for n bytes and an image to append to: the present one or a new one. */
+/* Gets a last block with room for `n` bytes and an image to append to. It begins a new block if the current
+ * one is full. */
 enum store_rc fs_room(struct file_store *, size_t n, struct block **);
 enum store_rc fs_new_block(struct file_store *);
 /* Appends a tombstone record as it is given: a floor if is_floor_time(ts). */
@@ -58,7 +59,7 @@ enum store_rc fs_append_mark(struct file_store *, enum record_kind, uint64_t seq
 /* The tombstones of one block that must outlive it. */
 struct needed_tombstones {
     struct seqset seqs;
-    uint64_t oldest; /* fs_oldest_record */
+    uint64_t oldest; /* The result of fs_oldest_record for the block. */
 };
 /* Records the removal of one sequence, after the removals that are not recorded yet. */
 enum store_rc fs_tombstone(struct file_store *, uint64_t seq, int64_t ts);
@@ -67,17 +68,18 @@ enum store_rc fs_record_removals(struct file_store *);
 /* [any thread] Adds the sequences of older blocks that the tombstones in a block's content name. Returns
  * false when out of memory. */
 bool tombstones_collect(slice plain, struct seqset *all);
-/* Finds the needed ones among those, or in the block's whole content. The caller frees out->seqs in any case.
- */
+/* These find the tombstones that are still needed, among `all` or in the block's whole content. The caller
+ * frees out->seqs in any case. */
 enum store_rc fs_find_needed(const struct block *, const struct seqset *all, struct needed_tombstones *out);
 enum store_rc fs_find_needed_in(const struct block *, slice plain, struct needed_tombstones *out);
 bool tombstone_is_needed(const struct needed_tombstones *, const struct record *);
 /* Copies the block's needed tombstones to the end of the stream, so that its file can be deleted. If they
  * take more than `most` bytes, only sets the block's tomb_bytes. */
 enum store_rc fs_carry_tombstones(struct block *, uint64_t most);
-/* The same for the tombstones among `records`, which must include all needed ones. */
+/* Works like fs_carry_tombstones for the tombstones among `records`, which must include all needed ones. */
 enum store_rc fs_carry_records(struct block *, slice records, uint64_t most);
-/* The block's file may hold tombstones for messages whose records other files still hold. */
+/* Sets *needed if the block's file may hold tombstones for messages whose records are still in other
+ * files. */
 enum store_rc fs_tombstones_needed(struct block *, bool *needed);
 /* Makes tomb_max and top valid, from the summary or by reading the block. */
 enum store_rc block_know_tombstones(struct block *);
@@ -88,75 +90,81 @@ enum store_rc fs_commit(struct store *);
 enum store_rc fs_sync_now(struct store *);
 /* Returns how many of the oldest blocks one job may unlink without holding up its group commit. */
 size_t fs_unlink_batch(const struct file_store *);
-/* Closes the file of a sealed block that is written, and returns its reserved space. */
+/* Closes the file of a sealed block that is written, and gives its unused reserved space back. */
 void block_close_file(struct block *);
 /* Frees a block that has left the list. The commits write its remaining records first, because those may
  * record removals, and because a crash must leave no gap. */
 void fs_retire_block(struct block *);
 /* Returns true if the owner may leave the writing of one more block to fs_retire_block. */
 bool fs_may_retire_unwritten(const struct file_store *);
-/* Submits an fsync of what the block's file has. `marked`: see doubt.h. STORE_NOT_FOUND: there is no file. */
+/* Submits an fsync of the block's file. With `marked`, a marker file guards it (doubt.h). Returns
+ * STORE_NOT_FOUND if there is no file. */
 enum store_rc fs_submit_sync(struct block *, bool marked);
 /* Submits a void entry for a block that is synced. */
 void fs_submit_void(struct block *);
-/* Leaves the commit that is out to the storage. The blocks are freed, and the job holds its own file. */
+/* Hands the commit in flight over to the storage. The blocks have been freed, and the job holds its own
+ * reference to the file. */
 void fs_detach_commit(struct file_store *);
 /* Runs the edits as one job and waits for it. Frees them. */
 enum store_rc fs_edit(struct file_store *, struct storage_edits *);
-/* Until everything written so far is durable and the files that wait have gone. */
+/* Commits, and waits until all changes so far are durable and the queued files are unlinked. */
 enum store_rc fs_commit_and_wait(struct file_store *);
-/* Sync the blocks that need it and have all their bytes in the file, while nothing is with the storage. */
+/* Syncs the blocks that need it and have all their bytes in the file. The store must have no job in
+ * flight. */
 enum store_rc fs_sync_blocks(struct file_store *);
-/* Put a copy of the block's first `size` bytes in its place: after a failed sync nothing else is sure to be
- * on disk (files_renew). Nothing of the store may be with the storage. STORE_NOT_FOUND: there is no file. */
+/* Replaces the block's file by a copy of its first `size` bytes, because after a failed fsync only a new file
+ * is sure to reach the disk (files_renew). The store must have no job in flight. Returns STORE_NOT_FOUND if
+ * there is no file. */
 enum store_rc fs_renew_block(struct file_store *, uint32_t number, uint64_t size);
-/* ... all blocks of which the storage has found that out in the background; later, while a job is out. */
+/* Calls fs_renew_block for all blocks whose background fsync has failed. It does nothing while a job is in
+ * flight. */
 enum store_rc fs_renew_suspects(struct file_store *);
-/* Wait until nothing of this store is with the storage. */
+/* Waits until the store has no job in flight. */
 enum store_rc fs_wait_idle(struct file_store *);
-/* An operation has failed in its middle: all that is not durable is undone and reported as failed, as after a
- * write that fails. Blocks are new ones afterwards. */
+/* Rolls back an operation that has failed halfway. As after a failed write, all changes that are not durable
+ * are undone and reported as failed. Every struct block is new afterwards. */
 void fs_undo(struct file_store *, enum store_rc);
-/* Hand over what waits when it is much; at the end of an operation. */
+/* Call it at the end of an operation. It starts a commit if many bytes wait, and waits for the disk if the
+ * backlog is at its limit. */
 void fs_relieve(struct file_store *);
 void fs_progress(struct store *, struct store_progress *);
 /* Returns true if only a marker could tell the next start that the block's fsync failed. */
 bool fs_needs_marker(const struct block *);
-/* A job has failed: undoes all that is not durable, and reloads the store. */
+/* Undoes all changes that are not durable, and reloads the store. Call it after a job has failed. */
 void fs_start_again(struct file_store *, enum store_rc);
-/* Submits what waits, after a job has ended. */
+/* Submits the work that waits. Call it after a job has ended. */
 void fs_resume(struct file_store *);
 /* After a replay, voids the journal's entries for the blocks, before anything else changes them. */
 enum store_rc fs_void_claims(struct file_store *);
-/* Before written bytes of blocks change or go: all is synced into the blocks, and what the storage's journal
- * holds for them is void. */
+/* Syncs all records into their block files, and voids the journal's entries for them. Call it before written
+ * bytes of a block are changed or removed. */
 enum store_rc fs_settle(struct file_store *);
 
 /* ---- upkeep.c ---- */
 
 /* Submits the next step that makes a full, written block independent of the journal: an fsync, and then a
- * void entry. Does nothing if no step is left. The job must not be out. */
+ * void entry. Does nothing if no step is left. The upkeep job must not be in flight. */
 enum store_rc upkeep_settle_block(struct block *);
-/* Syncs the directory after the rename of that block. No unlink or rewrite follows before that has ended. The
- * job must not be out. */
+/* Syncs the directory after the block's file was replaced by a rename. No unlink or rewrite follows before
+ * that has ended. The upkeep job must not be in flight. */
 void upkeep_sync_name(struct block *, slice key_file);
 /* Saves the key of a block's new content as N.key.new. upkeep_sync_name makes it N.key if it gets the same
- * bytes. The job must not be out. */
+ * bytes. The upkeep job must not be in flight. */
 void upkeep_stage_key(struct block *, slice key_file);
-/* Leaves the job that is out to the storage. */
+/* Hands the upkeep job in flight over to the storage. */
 void upkeep_detach(struct file_store *);
-/* Makes the key of the block after the last one, unless the job is out. Without it fs_new_block syncs a key
- * itself. */
+/* Makes and syncs the key of the next block ahead of time, unless the upkeep job is in flight. Without that
+ * key, fs_new_block syncs one itself. */
 void upkeep_prepare_key(struct file_store *);
 /* Gives a new block the spare key and its file. Returns false if there is none for it. */
 bool upkeep_take_key(struct block *);
-/* Forgets the spare key, and removes its file. The job must not be out. */
+/* Forgets the spare key, and removes its file. The upkeep job must not be in flight. */
 void upkeep_drop_key(struct file_store *);
-/* Submits the job if there is work for it, and none is out. */
+/* Submits the upkeep job if there is work for it and it is not in flight. */
 enum store_rc upkeep_start(struct file_store *);
 /* Encodes index.db and thw.db, which the job writes when what they describe is durable. */
 enum store_rc upkeep_plan_index(struct file_store *);
-/* Drops them, unless the job has them already. */
+/* Drops the encoded index.db and thw.db, unless the job is already writing them. */
 void upkeep_cancel_index(struct file_store *);
 
 /* ---- failure.c ---- */
@@ -176,53 +184,57 @@ void fs_status(struct store *, struct store_status *);
 /* At a start, before anything is appended: replaces the blocks that have a marker in this listing of `msgs`.
  */
 enum store_rc doubt_renew_marked(struct file_store *, const struct files_list *);
-/* The same for the last of these blocks that has bytes. */
+/* Works like doubt_renew_marked for the last of these blocks that has bytes. */
 enum store_rc doubt_renew_last(struct file_store *, const struct block_numbers *);
 
 /* ---- inventory.c ---- */
 
-/* Adds the changes to a commit that goes through the journal. `named` is the block that it writes. */
+/* Adds the changes of blocks.db to a commit that goes through the journal. `named` is the block that the
+ * commit writes. */
 enum store_rc inventory_join(struct file_store *, struct storage_job *, const struct block *named);
 /* Must follow every commit, also one that was not submitted after all. */
 void inventory_job_ended(struct file_store *, const struct storage_job *, int rc);
-/* Claims the bytes of the last block, which must be durable. No log could restore the tombstones of a repair.
- */
+/* Makes blocks.db claim all bytes of the last block, which must be durable. No Raft log could restore the
+ * tombstones of a repair. */
 void inventory_claim_last(struct file_store *);
-/* A commit has synced the block's own file from that offset on. */
+/* Notes that a commit has synced the block's own file from offset `at` on, without the journal. */
 void inventory_note_direct(const struct block *, uint64_t at);
-/* Submits the changes that are due as the upkeep's job, unless that is out. */
+/* Submits the changes that are due as the upkeep job, unless that is in flight. */
 void inventory_submit(struct file_store *);
 /* Allows another write after a failure. Returns true if changes wait for the next commit. */
 bool inventory_maintain(struct file_store *);
-/* Gives up the claims to blocks that have left the store or have `shrinks` set. If the upkeep's job is out
- * afterwards, the caller waits for it and calls again. It must not be out before. */
+/* Gives up the claims to blocks that have left the store or have `shrinks` set. The upkeep job must not be in
+ * flight. If it is in flight afterwards, the caller waits for it and calls again. */
 enum store_rc inventory_release(struct file_store *);
 /* Returns true if a file of any size that reaches the sequence `last` may replace the block now. */
 bool inventory_has_released(const struct block *, uint64_t last);
-/* Lets such a file replace the block at once. Unless inventory_has_released, it waits for an fsync, and the
- * store must be idle. */
+/* Lets a file that reaches the sequence `last` replace the block at once. Unless inventory_has_released, it
+ * waits for an fsync, and the store must be idle. */
 enum store_rc inventory_release_for_swap(const struct block *, uint64_t last);
 /* Lets a file of `size` bytes replace the block at once. The store must be idle. May wait for an fsync. */
 enum store_rc inventory_release_now(const struct block *, uint64_t size);
 /* Withdraws the list, which takes an fsync. No job may be changing the file. */
 enum store_rc inventory_withdraw(struct file_store *);
-/* Deletes the file and waits for that, before the store begins again without any block. */
+/* Deletes blocks.db and waits for that. Call it before the store begins again without any block. */
 enum store_rc inventory_delete(struct file_store *);
 
 /* ---- inherited.c ---- */
 
 /* Reads the file, which a start has found. A damaged one is reported and deleted. */
 enum store_rc inherited_load(struct file_store *);
-/* Notes the gaps in the plain form of an index.db, unless other files record them or it is inconsistent. */
+/* Collects the gaps of a decrypted index.db in inherited.offered, unless other files record them or the file
+ * is inconsistent. */
 enum store_rc inherited_offer(struct file_store *, slice index);
-/* Returns true if an index.db with that claim has to be offered. */
+/* Returns true if an index.db with that claim has to be passed to inherited_offer. */
 bool inherited_wants(const struct file_store *, enum index_removals);
-/* Makes the offer the list, because its index.db fits. If the file cannot be written, maintenance does it. */
+/* Replaces the list by the offered gaps, because their index.db matches the blocks. If the file cannot be
+ * written, maintenance does it later. */
 void inherited_accept(struct file_store *);
-/* For a rebuild that has described the blocks, whose last sequence is `highest`. Accepts the offer if it is
- * of the same history, and adds the listed sequences that the blocks span to `removed`. */
+/* Call it after a rebuild has read the blocks, whose last sequence is `highest`. It accepts the offered gaps
+ * if they belong to the same history, and adds the listed sequences within the blocks to `removed`. */
 enum store_rc inherited_apply(struct file_store *, uint64_t highest, struct seqset *removed);
-/* Ends a recovery. Drops the sequences after the last one, or all if their blocks are gone. */
+/* Ends a recovery. It drops the listed sequences after the store's last one, or all of them if their blocks
+ * are gone. */
 enum store_rc inherited_settle(struct file_store *);
 /* Takes rising ranges off the list. After a failure no message may get their sequences. */
 enum store_rc inherited_forget(struct file_store *, const struct store_range *, size_t count);
@@ -233,15 +245,18 @@ enum index_removals inherited_claim(const struct file_store *);
 
 /* ---- index_file.c ---- */
 
-/* *fits: the state was taken from index.db. Otherwise *prior is what it said of the last sequence. */
+/* Reads index.db. Sets *fits if the state was taken from it. Otherwise *prior has what the file said of the
+ * last sequence. */
 enum store_rc fs_read_index(struct file_store *, uint32_t highest, struct store_state *prior, bool *fits);
 enum store_rc fs_write_index(struct file_store *);
-/* The bytes that it would write; none if the file is current, or the store had to be reloaded. */
+/* Encodes the bytes that fs_write_index would write. There are none if the file is current, or if the store
+ * had to be reloaded. */
 enum store_rc fs_encode_index(struct file_store *, struct byte_buf *out);
 bool fs_index_is_large(const struct file_store *);
-/* Before blocks go away that an index.db on disk may name: it is the next file to be removed. */
+/* Queues index.db as the next file to unlink. Call it before removing blocks that the file may name. */
 void fs_drop_index(struct file_store *);
-/* Before a block is rewritten without something that index.db still counts: gone when this returns. */
+/* Removes index.db before it returns. Call it before a block is rewritten without something that index.db
+ * still counts. */
 enum store_rc fs_drop_index_now(struct file_store *);
 
 /* ---- ttl.c ---- */
@@ -249,8 +264,9 @@ enum store_rc fs_drop_index_now(struct file_store *);
 bool ttl_add(struct file_store *, int64_t expires, uint64_t seq);
 enum store_rc fs_write_side_files(struct file_store *);
 void fs_encode_ttls(struct file_store *, struct byte_buf *out);
-enum store_rc fs_drop_side_files(struct file_store *); /* the folder is not synced */
-/* `trusted`: thw.db and the state were written together, so what it leaves out has no TTL. */
+enum store_rc fs_drop_side_files(struct file_store *); /* It does not sync the directory. */
+/* `trusted` says that thw.db was written together with the loaded state, so a message that it omits has no
+ * TTL. */
 enum store_rc fs_recover_ttl(struct file_store *, bool trusted);
 
 /* ---- save_meta.c ---- */
@@ -261,7 +277,7 @@ void fs_abandon_meta(struct file_store *);
 void fs_add_meta(struct file_store *, struct storage_edits *, slice meta);
 /* Makes all records durable, and after them the new document. Waits for that. */
 enum store_rc fs_write_meta(struct file_store *, slice meta);
-/* After such a write has failed: makes meta.inf whole, and keeps a start from repeating the write. */
+/* After a failed write of meta.inf, makes that file whole, and keeps a start from repeating the write. */
 enum store_rc fs_settle_meta(struct file_store *);
 /* Begins or continues store_save_meta (store/save_meta.h), after the limits have been applied. */
 enum store_rc fs_save_meta(struct file_store *, slice meta);
@@ -271,13 +287,13 @@ enum store_rc fs_save_meta(struct file_store *, slice meta);
 /* Overwrites the record of a message whose removal is recorded. With fs_is_async the commits do that later,
  * before the durable watermark passes this change. */
 enum store_rc block_erase(struct block *, uint64_t seq);
-/* Repeats that for a removed message, in case a crash came between the tombstone and the overwriting. */
+/* Repeats the erase of a removed message, in case a crash came between the tombstone and the overwriting. */
 enum store_rc fs_erase_again(struct file_store *, uint64_t seq);
 /* Returns the mark of the oldest incomplete erase, or UINT64_MAX. */
 uint64_t fs_erase_mark(const struct file_store *);
 /* Returns true if a step of an erase comes before the next records. */
 bool fs_erase_is_due(const struct file_store *);
-/* Takes that step, which may submit a job. No job may be out. */
+/* Takes the next step of an erase, which may submit a job. No job may be in flight. */
 enum store_rc fs_erase_step(struct file_store *);
 bool block_awaits_erase(const struct block *);
 void fs_forget_erases(struct file_store *);
@@ -305,19 +321,22 @@ bool block_job_can_swap(const struct block_job *);
 bool block_job_is_pending(const struct file_store *, enum block_job_kind);
 /* Applies and frees the store's job of this kind if it has finished. */
 enum store_rc block_job_continue(struct file_store *, enum block_job_kind);
-/* The storage has completed a job of the store, so maintenance looks at the settling jobs again. */
+/* Makes maintenance check the settling jobs again. Call it when the storage has completed a job of the
+ * store. */
 void block_jobs_wake(struct file_store *);
 /* Abandons the store's jobs. One that still runs frees itself later. */
 void block_jobs_end(struct file_store *);
 
 /* ---- rewrite.c ---- */
 
-/* All bytes of the block must be in the file and synced (fs_settle). `plain` may be its image's own bytes. */
+/* Replaces the block's file by `plain`, which may be its image's own bytes. All bytes of the block must be in
+ * the file and synced (fs_settle). */
 enum store_rc block_rewrite(struct block *, slice plain, bool compress);
-/* The same without a copy of the content, which is the caller's again afterwards. */
+/* Works like block_rewrite without copying the content. The buffer is the caller's again afterwards. */
 enum store_rc block_rewrite_in_place(struct block *, struct byte_buf *plain);
-/* The same for content that should end up compressed. If that needs a job, this writes the content plain and
- * leaves the rest to maintenance, unless the disk is too full for that. `plain` is not the block's image. */
+/* Works like block_rewrite for content that should end up compressed. If compression needs a job, this writes
+ * the content plain and leaves the rest to maintenance, unless the disk is too full for that. `plain` must
+ * not be the block's image. */
 enum store_rc block_rewrite_compressible(struct block *, slice plain);
 /* Records the removals that are due and settles the store, so that its blocks may be rewritten. */
 enum store_rc fs_prepare_rewrite(struct file_store *);
@@ -327,13 +346,13 @@ enum store_rc block_compress(struct block *);
 /* Replaces the file by `sealed`, the compressed form of its content, which this encrypts in place. Takes over
  * the places on success. Does nothing if block_compress would do nothing. */
 enum store_rc block_take_compressed(struct block *, struct byte_buf *sealed, struct places *);
-/* The same for content that the job has synced in its staged file. The caller has checked block_job_can_swap.
- * These make no fsync. */
+/* These replace the block's file by the staged file that the job has synced. The caller has checked
+ * block_job_can_swap. They make no fsync. */
 enum store_rc block_swap_compressed(struct block *, const struct block_job *, uint64_t size, struct places *);
 enum store_rc block_swap(struct block *, const struct block_job *, slice plain);
-enum store_rc block_convert(struct block *); /* to the cipher and key that are configured */
-/* The block's file ends at `size` for good. Where that is seen and may not be on disk, the next reload sees
- * to it. */
+enum store_rc block_convert(struct block *); /* Rewrites the block with the configured cipher and key. */
+/* Truncates the block's file to `size`, durably. If the truncation is visible but may not be durable, the
+ * next reload completes it. */
 enum store_rc fs_cut_file(const struct block *, uint64_t size);
 
 /* ---- compress.c ---- */
